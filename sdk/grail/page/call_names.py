@@ -1,4 +1,4 @@
-"""Names a call of an exchange by what it did, for its activity and for lists of transactions."""
+"""Names a call by what it did, for its app's activity and for lists of transactions."""
 
 from __future__ import annotations
 
@@ -21,6 +21,7 @@ from grail.contract.app_class.call import DEPLOY
 from grail.contract.datatypes.abi.scalars import Integer
 from grail.contract.datatypes.maps.journal import MapShape
 from grail.contract.language.liquidity_actions import LiquidityActions
+from grail.display.key_figures import format_label
 from grail.errors import GrailError
 from grail.payments.block_state import charms_at
 from grail.payments.session import Session
@@ -59,14 +60,16 @@ def name_exchange_call(
 
 
 async def name_transaction(session: Session, tx: Tx) -> str:
-    """Return a name such as `POOL: Sell BTC`, or "" unless one call of an exchange has a name."""
+    """Return a name such as `POOL: Sell BTC`, as in the app's activity; "" if it calls no app."""
     calls = list_sender_calls(session, tx)
-    actions = list_actions_in_tx(session, tx)
-    if len(calls) != 1 or calls[0][1] == DEPLOY:
-        return ""
-    [(app_name, action)] = calls
-    contracts = [contract for contract, name in actions if name == action]
-    if len(contracts) != 1:
+    if len(calls) == 1 and (name := await _name_only_call(session, tx, calls[0][1])):
+        return f"{calls[0][0]}: {name}"
+    return ", ".join(f"{app_name}: {format_label(action)}" for app_name, action in calls)
+
+
+async def _name_only_call(session: Session, tx: Tx, action: str) -> str:
+    contracts = [contract for contract, name in list_actions_in_tx(session, tx) if name == action]
+    if len(contracts) != 1 or action == DEPLOY:
         return ""
     with suppress(GrailError):  # the transaction then keeps the name of its action
         app = await find_app(session, contracts[0])
@@ -76,8 +79,7 @@ async def name_transaction(session: Session, tx: Tx) -> str:
         units = ViewUnits(session.labels, names)
         tickers = {name: format_ticker(units.of(name)) for name in names}
         for event in iter_actions_at(app, [outpoint]):
-            if name := name_exchange_call(app, tx, event, tickers):
-                return f"{app_name}: {name}"
+            return name_exchange_call(app, tx, event, tickers)
     return ""
 
 

@@ -25,7 +25,8 @@ function storagePrefix() {
 // Each form's newest attempt, and the unanswered attempts of this browser tab by their keys.
 const attempts = new WeakMap();
 const unansweredAttempts = new Map();
-const outcomeList = { requests: 0, timer: null };
+// `failedCall` is the latest call of an earlier view that has failed, until the next call is sent.
+const outcomeList = { requests: 0, timer: null, failedCall: null };
 
 // ---- storage
 
@@ -50,8 +51,23 @@ function forgetAttempt(attempt) {
   withStorage((storage) => storage.removeItem(storagePrefix() + attempt.key));
 }
 
+function failedCallName() {
+  return `failed ${storagePrefix()}`;
+}
+
+// The view that got the error shows it in its form. Later views ask the server for it.
+function storeFailedCall({ key, wallet, label }) {
+  withStorage((storage) => storage.setItem(failedCallName(), JSON.stringify({ key, wallet, label })));
+}
+
+function forgetFailedCall() {
+  outcomeList.failedCall = null;
+  withStorage((storage) => storage.removeItem(failedCallName()));
+}
+
 function loadAttempts() {
   withStorage((storage) => {
+    outcomeList.failedCall = JSON.parse(storage.getItem(failedCallName()));
     const names = Object.keys(storage).filter((name) => name.startsWith(storagePrefix()));
     unansweredAttempts.clear();
     for (const name of names) {
@@ -101,13 +117,23 @@ function separateAttempt(form) {
   storeAttempt(attempt);
 }
 
+// The calls whose paths do not end with their names.
+const CALL_NAMES = {
+  "liquidity/add": "add liquidity",
+  "liquidity/remove": "remove liquidity",
+  "liquidity/collect": "collect fees",
+  "orders/place": "place order",
+  "orders/cancel": "cancel order",
+};
+
 // Sends a call that pays. The attempt is stored first, because the view may end before the answer.
 async function sendAttempt(attempt, path, body) {
-  const name = decodeURIComponent(path.split("/").at(-1));
+  const name = CALL_NAMES[path.split("/").slice(-2).join("/")] ?? decodeURIComponent(path.split("/").at(-1));
   const amounts = attempt.card?.summary ? ` (${attempt.card.summary})` : "";
   attempt.label ??= `${attempt.wallet ? `${attempt.wallet}'s` : "the"} call “${name}” at ${new Date().toLocaleTimeString()}${amounts}`;
   Object.assign(attempt, { wasSent: true, state: undefined });
   storeAttempt(attempt);
+  forgetFailedCall();
   try {
     const receipt = await call(path, body, attempt.key);
     forgetAttempt(attempt);
@@ -116,7 +142,10 @@ async function sendAttempt(attempt, path, body) {
     // A failed repeat says nothing about the first request. Pending calls have their own list.
     const isOpen = error === NO_ANSWER || (attempt.unanswered && !["unpaid", "pending", "partly_paid"].includes((await fetchOutcome(attempt)).state));
     if (isOpen) unansweredAttempts.set(attempt.key, Object.assign(attempt, { unanswered: true }));
-    else forgetAttempt(attempt);
+    else {
+      forgetAttempt(attempt);
+      storeFailedCall(attempt);
+    }
     throw error;
   } finally {
     showOutcomes();
@@ -127,6 +156,7 @@ async function sendAttempt(attempt, path, body) {
 // second payment and needs a new key. A cancelled call keeps its key, because it may still pay.
 function closeAttempt(key, isSettled) {
   for (const output of document.querySelectorAll("output:has([data-pending-notice])")) withdraw(output); // out of date
+  if (outcomeList.failedCall?.key === key) forgetFailedCall();
   if (unansweredAttempts.has(key)) forgetAttempt(unansweredAttempts.get(key));
   for (const form of document.forms) {
     if (attempts.get(form)?.key !== key) continue;
@@ -235,11 +265,14 @@ async function showOutcomes() {
   clearTimeout(outcomeList.timer);
   const request = ++outcomeList.requests;
   const outcomes = await Promise.all([...unansweredAttempts.values()].map(fetchOutcome));
+  const failed = outcomeList.failedCall && (await fetchOutcome(outcomeList.failedCall));
+  if (failed?.failure && failed.state === "unpaid" && !unansweredAttempts.has(failed.key)) outcomes.push(failed);
   const section = document.getElementById("unanswered");
   if (!section || request !== outcomeList.requests) return;
   outcomes.forEach(followOutcome);
   if (!outcomes.length && !section.hasChildNodes()) return;
-  const list = element("div", { class: "card" }, element("h2", {}, "Unanswered calls"), element("ul", {}, ...outcomes.map(renderOutcome)));
+  const title = outcomes.every(({ failure, state }) => failure && state === "unpaid") ? "Failed calls" : "Unanswered calls";
+  const list = element("div", { class: "card" }, element("h2", {}, title), element("ul", {}, ...outcomes.map(renderOutcome)));
   keepingFocus(() => patchChildren(section, element("div", {}, outcomes.length && list)));
   // A call that fails changes no view, so no update would report it.
   if (outcomes.some(({ state }) => state === "running")) outcomeList.timer = setTimeout(showOutcomes, OUTCOME_POLL_MS);

@@ -162,6 +162,41 @@ def test_a_coins_carrier_is_never_a_part_of_its_calls_amount(served):
     receipts.append(served.post("apps/APP/use/lock", **get_terms("lock", sats="7000")))
     for entry in *receipts, *served.get("wallets/bob/history", limit=3):
         assert read_numbers(entry["summary"]) == [7_000, 1_000]
+    assert "APP: Contribute" in read_view(served, "wallets/bob")
+
+
+def test_a_fixed_amount_of_sats_has_no_slippage_and_no_limit_above_the_balance(served):
+    served.net.wallet("alice").deploy(Tickets, name="APP")
+    served.net.mine()
+    balance = int(served.get("wallets/bob")["sats"])
+    for sats in "7500", "max":
+        card = served.post("card/apps/APP/use/contribute", wallet="bob", arguments={"sats": sats})
+        assert not card["has_slippage"]
+        assert -int(card["terms"]["balance_limits"]["sats"]) <= balance
+        assert bool(card["notes"]) is (sats == "max")
+    card = served.post("card/pay", wallet="bob", to="alice", amount=str(balance - 240))
+    assert -int(card["terms"]["balance_limits"]["sats"]) <= balance
+
+
+def test_a_pending_call_keeps_its_reason_and_max_points_at_it(served):
+    headers = {"Idempotency-Key": "stuck", "Grail-Display": "BTC"}
+    terms = served.post("card/swap", **SWAP)["terms"]
+    served.post("operators/operator-01/stop")
+    try:
+        error = served.http.post("swap", json=terms, headers=headers).json()
+    finally:
+        served.post("operators/operator-01/start")
+    [pending] = served.get("wallets/bob/pending")
+    assert error["display"]["message"] in pending["status"]
+    response = served.http.post("card/swap", json=SWAP | {"amount": "max"}, headers=headers)
+    assert "Pending calls" in response.json()["display"]["hint"]
+
+
+def test_max_names_the_token_that_a_depositor_must_get_first(served):
+    path, wish = "card/apps/POOL/liquidity/add", {"wallet": "bob", "amounts": "max"}
+    error = served.http.post(path, json=wish).json()
+    assert error["error_code"] == "insufficient_funds"
+    assert "zkBTC" in error["message"]
 
 
 def test_a_cancellation_has_its_name_in_the_history(served):

@@ -240,12 +240,16 @@ def to_api_pending(
     progress = call.progress
     if progress is not None and progress.is_partly_paid:
         texts = texts | PARTLY_PAID_STATUS_TEXTS
+    status = texts[call.state].format(depth=depth)
+    failure = session.last_failures.get((script, call.key or ""))
+    if failure is not None and call.state is CallState.PENDING:
+        status += f" Its last attempt failed: {failure.message}"
     return Pending(
         txid=str(call.txid),
         summary=summarize_pending(session, call, reader),
         key=call.key,
         state=call.state,
-        status=texts[call.state].format(depth=depth),
+        status=status,
         may_still_pay=call.may_still_pay,
         retry=to_remedy(find_affected_by_retry(call, calls)),
         cancel=to_remedy(find_affected_by_cancel(call, calls, script)),

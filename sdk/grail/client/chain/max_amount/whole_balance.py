@@ -8,7 +8,13 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass, replace
 
 from grail.client.chain.max_amount.earlier_amount import find_earlier_amount
-from grail.client.max_amount.remainders import NOT_TAKEN, describe_remainder, make_empty_error
+from grail.client.max_amount.remainders import (
+    NOT_TAKEN,
+    RESERVED,
+    RESERVED_HINT,
+    describe_remainder,
+    make_empty_error,
+)
 from grail.display import amount
 from grail.display.amounts import SATS_DENOMINATION
 from grail.display.key_figures import abbreviate_token
@@ -70,10 +76,11 @@ class WholeBalance:
         if self._is_dry_run and not funding.coins:  # it shows what the call does after that block
             funding = replace(funding, coins=self._list_awaited(funding))
         if not funding.coins:
-            hint = ""
+            remainder = self.describe_remainder()
+            hint = RESERVED_HINT if RESERVED in remainder else ""
             if any(coin.height is None for coin in funding.waiting):
                 hint = WAIT if CoinPolicy.UNCONFIRMED in self._policy else WAIT_FOR_BLOCK_HINT
-            error = make_empty_error(self._token, self.describe_remainder(), hint)
+            error = make_empty_error(self._token, remainder, hint)
             raise ChainFull(str(error), hint=hint) if self._list_awaited(funding) else error
         return list(funding.coins)
 
@@ -96,7 +103,7 @@ class WholeBalance:
         spendable = self._count_units(funding.coins)
         owned = [*session.held(self._script), *session.change_of_dropped(self._script)]
         reserved = self._count_units(owned) - spendable - self._count_units(funding.waiting)
-        remainder = Counter({reason: unused, "in coins of other unfinished calls": reserved})
+        remainder = Counter({reason: unused, RESERVED: reserved})
         for coin in funding.waiting:
             kind = "coins that wait for a block" if coin.height is None else "new mining rewards"
             remainder[f"in {kind}"] += self._count_units([coin])

@@ -175,6 +175,9 @@ def _measure(call: ApiCall, request: Any, drafts: Sequence[Assembled]) -> Balanc
 def _make_deal(call: ApiCall, offer: Offer, drafts: Sequence[Assembled]) -> _Deal:
     change = _measure(call, offer.request, drafts)
     limits, _, all_sats = _compute_limits(change, offer, sum(draft.vsize for draft in drafts))
+    balance = open_local_wallet(call.session, offer.request.wallet).get_known_balance()[SATS]
+    if limits[SATS] < -balance <= change.sats:  # a margin must not promise more than there is
+        limits = {**limits, SATS: -balance}
     labels = call.session.labels
     # A name can pass to a newer token before the card is sent.
     by_id = {name if name == SATS else str(labels.token(name)): n for name, n in limits.items()}
@@ -194,6 +197,8 @@ def _compute_limits(change: BalanceChange, offer: Offer, vsize: int) -> BalanceB
     if change.sats and not offer.is_exact:
         spare_input_fee = SPARE_INPUTS * INPUT_VSIZE * change.fee // vsize
         margin = max(change.fee // FEE_MARGIN_DIVISOR, spare_input_fee)
+        if offer.max_deducted_fee is not None:
+            margin = min(margin, offer.max_deducted_fee - change.fee)
         # The draft may merge coins, but a block or another call changes which ones can be merged.
         # At worst, each token that is not paid gets a new output, and no other output is freed.
         new_outputs = sum(change.tokens.get(name, 0) >= 0 for name in limits)

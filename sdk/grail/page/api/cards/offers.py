@@ -12,11 +12,13 @@ from msgspec import UNSET, Meta, structs
 
 from grail.apps.pool.price_impact import format_loss
 from grail.client.chain.liquidity.providers import read_provider
+from grail.client.chain.max_amount.chain_search import FEE_RESERVE
 from grail.client.chain.max_amount.whole_balance import QUOTE_INTENT, WholeBalance
 from grail.client.chain.peg_outs import draft_peg_outs
 from grail.client.liquidity.prices import format_significant
 from grail.client.liquidity.results import LiquidityQuote
 from grail.client.liquidity.terms import LiquidityTerms
+from grail.client.max_amount.remainders import make_empty_error
 from grail.display import amount
 from grail.display.key_figures import disambiguate_figure
 from grail.draft.assembled import Assembled
@@ -348,7 +350,14 @@ def _read_liquidity_slippage(
 
 async def offer_liquidity_deposit(call: ApiCall, body: liquidity_calls.DepositWish) -> Offer:
     """The card for adding liquidity."""
-    quote = await liquidity_calls.make_deposit_quote(call, body)
+    try:
+        quote = await liquidity_calls.make_deposit_quote(call, body)
+    except InvalidInput as error:
+        if body.amounts != MAX or error.error_code != "amount_needed":
+            raise
+        # No typed amount would help, since the wallet has none of this token.
+        unit = make_reader(call, in_btc=body.in_btc).get_unit(error.details["token"])
+        raise make_empty_error(unit) from error
     slippage = _read_liquidity_slippage(body)
     request = liquidity_calls.LiquidityDeposit(
         wallet=body.wallet,
@@ -426,6 +435,9 @@ async def offer_action(call: ApiCall, body: actions.Trial) -> Offer:
         "limit_warnings": preview.limit_warnings,
         "max": preview.max,
     }
+    paid_tokens = [name for name, units in preview.gets.items() if int(units) < 0]
+    if preview.max is not UNSET and preview.max.payment == "in" and paid_tokens == ["sats"]:
+        details["notes"] = [f"Max leaves at least {amount(FEE_RESERVE)}, for later fees."]
     return Offer(
         actions.Use(**structs.asdict(body), preview=preview.id),
         "Send",
