@@ -12,8 +12,9 @@ from grail.client.chain.exchanges.markets import build_current_market
 from grail.client.chain.find_app import find_app
 from grail.client.chain.history_reader import iter_actions_at, iter_main_outpoints
 from grail.client.chain.liquidity.providers import find_liquidity_actions
+from grail.client.chain.stolen_funds import is_theft
 from grail.client.chain.tracing.from_chain import list_actions_in_tx
-from grail.client.chain.transactions.summaries import list_sender_calls
+from grail.client.chain.transactions.summaries import THEFT, list_sender_calls
 from grail.client.overview.exchange import format_ticker
 from grail.client.overview.units import ViewUnits
 from grail.client.results.app_history import AppEvent
@@ -61,6 +62,8 @@ def name_exchange_call(
 
 async def name_transaction(session: Session, tx: Tx) -> str:
     """Return a name such as `POOL: Sell BTC`, as in the app's activity; "" if it calls no app."""
+    if is_theft(session, tx):
+        return THEFT
     calls = list_sender_calls(session, tx)
     if len(calls) == 1 and (name := await _name_only_call(session, tx, calls[0][1])):
         return f"{calls[0][0]}: {name}"

@@ -91,9 +91,19 @@ def test_a_theft_that_worked_is_not_called_refused(served):
     assert served.net.session.request_log.about(txid).signatures
     pool = read_text(served, "apps/POOL")
     assert re.search(rf"lost [\d,.]+ USD.* destroyed by {txid[:12]}", pool)
+    assert "Theft" in pool
     assert re.search(f'mark operators"></i><a href="transactions/{txid}"', read_html(served, ""))
     for path in ("apps", f"transactions/{txid}", "wallets/tom", "operators"):
         read_html(served, path)
+
+
+def test_a_theft_is_not_named_after_the_action_that_it_claims(served):
+    assert "Theft" not in read_text(served, "apps/POOL")
+    with served.net.without("ProofInvalid"):
+        served.net.wallet("mallory").steal("POOL")
+        assert "Theft" in read_text(served, "apps/POOL")
+        assert "Theft" in read_text(served, "wallets/mallory")
+        assert served.get("wallets/mallory/history", limit=1)[0]["action"] == "Theft"
 
 
 def test_only_a_final_deposit_of_another_wallet_is_offered_for_a_theft(served):

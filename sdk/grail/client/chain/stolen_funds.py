@@ -51,6 +51,21 @@ def find_thefts(session: Session, contract: Contract) -> list[PublishedTheft]:
     return thefts
 
 
+def is_theft(session: Session, tx: Tx) -> bool:
+    """Whether `find_thefts` has a transaction for any app."""
+    verdict = session.ledger.verdict(tx.txid)
+    if verdict is None:
+        return False
+    if is_void(verdict):
+        spent_apps = (app for txin in tx.inputs for app in charms_at(session, txin.outpoint))
+        contracts = {session.zkbtc, *(app.contract for app in spent_apps)}
+    else:
+        signed_inputs = verdict.checked.quorum_inputs if verdict.checked else ()
+        signed = {entry.contract for entry in signed_inputs}
+        contracts = {contract for contract in signed if _lacks_real_proof(verdict, contract)}
+    return any(_measure_theft(session, each, tx, is_void=is_void(verdict)) for each in contracts)
+
+
 def is_void(verdict: Validated) -> bool:
     """Whether a transaction is known to break a rule, so that its outputs have no charms."""
     return verdict.refusal is not None and not verdict.unknown

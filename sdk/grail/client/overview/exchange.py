@@ -120,7 +120,7 @@ def list_exchange_figures(exchange: ExchangeSummary, points: Sequence[ChartPoint
     base, quote = exchange.units[:2]
     label = f"Price of 1\N{NO-BREAK SPACE}{format_singular(base)}"
     if (price := exchange.price) is None:
-        return [Figure(label, "None", "It accepts no swaps now."), *exchange.figures]
+        return [Figure(label, "No price", "It accepts no swaps now."), *exchange.figures]
     trend = ""
     has_history = len(points) > 1 or any(past != price for _, past in points)
     if has_history and (height := points[0][0]) is not None:
