@@ -1,4 +1,4 @@
-"""Names a call of an exchange by what it did, for its activity and for lists of transactions."""
+"""Names a call by what it did, for its app's activity and for lists of transactions."""
 
 from __future__ import annotations
 
@@ -17,8 +17,9 @@ from grail.client.chain.exchanges.markets import build_current_market
 from grail.client.chain.find_app import find_app
 from grail.client.chain.history_reader import iter_actions_at
 from grail.client.chain.liquidity.providers import find_liquidity_actions
+from grail.client.chain.stolen_funds import is_theft
 from grail.client.chain.tracing.from_chain import list_actions_in_stage
-from grail.client.chain.transactions.summaries import list_sender_calls
+from grail.client.chain.transactions.summaries import THEFT, list_sender_calls
 from grail.client.overview.exchange import format_ticker
 from grail.client.overview.units import ViewUnits
 from grail.client.results.app_history import AppEvent
@@ -26,6 +27,7 @@ from grail.contract.app_class.call import DEPLOY
 from grail.contract.datatypes.abi.scalars import Integer
 from grail.contract.datatypes.maps.journal import MapShape
 from grail.contract.language.liquidity_actions import LiquidityActions
+from grail.display.key_figures import format_label
 from grail.errors import GrailError
 from grail.payments.session import Session
 from grail.wallet.tx_stages import list_stages
@@ -62,13 +64,18 @@ def name_exchange_call(
 
 
 async def name_transaction(session: Session, tx: Tx) -> str:
-    """Return a name such as `POOL: Sell BTC`, or "" unless one call of an exchange has a name."""
+    """Return a name such as `POOL: Sell BTC`, as in the app's activity; "" if it calls no app."""
+    if is_theft(session, tx):
+        return THEFT
     calls = list_sender_calls(session, tx)
-    if len(calls) != 1 or calls[0][1] == DEPLOY:
-        return ""
-    [(app_name, action)] = calls
+    if len(calls) == 1 and (name := await _name_only_call(session, tx, calls[0][1])):
+        return f"{calls[0][0]}: {name}"
+    return ", ".join(f"{app_name}: {format_label(action)}" for app_name, action in calls)
+
+
+async def _name_only_call(session: Session, tx: Tx, action: str) -> str:
     stages = list_stages(session.ledger, tx)
-    if len(stages) != 1:
+    if len(stages) != 1 or action == DEPLOY:
         return ""
     actions = list_actions_in_stage(session, stages[0])
     contracts = [contract for contract, name in actions if name == action]
@@ -83,8 +90,7 @@ async def name_transaction(session: Session, tx: Tx) -> str:
         units = ViewUnits(session.labels, names)
         tickers = {name: format_ticker(units.of(name)) for name in names}
         for event in iter_actions_at(app, [version]):
-            if name := name_exchange_call(app, version, event, tickers):
-                return f"{app_name}: {name}"
+            return name_exchange_call(app, version, event, tickers)
     return ""
 
 
