@@ -13,13 +13,15 @@ from __future__ import annotations
 import argparse
 import statistics
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 import grail
 from grail.examples.apps.lending_market import Market
 from grail.examples.apps.uniswap_v2 import Pair
 from grail.examples.apps.uniswap_v3 import PoolV3, price_to_root
+
+RECIPES = "deposit_one_token", "move_range", "leverage"
 
 
 class Sample(NamedTuple):
@@ -92,10 +94,10 @@ def measure(
     return Sample(len(receipts), sum(receipt.vsize for receipt in receipts), *seconds)
 
 
-def print_table(net: grail.Connection, rounds: int) -> None:
+def print_table(net: grail.Connection, names: Sequence[str], rounds: int) -> None:
     """Print each recipe's figures: in one transaction, in separate ones, and their ratio."""
     recipes = Recipes(net)
-    for recipe in recipes.deposit_one_token, recipes.move_range, recipes.leverage:
+    for recipe in (getattr(recipes, name) for name in names):
         samples: dict[bool, list[Sample]] = {True: [], False: []}
         for _ in range(1 + rounds):
             for together, runs in samples.items():
@@ -116,10 +118,11 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
     parser.add_argument("--devnet", action="store_true", help="use the running devnet")
     parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--only", choices=RECIPES)
     options = parser.parse_args()
     with grail.connect(progress=False) if options.devnet else grail.local(4, 3) as net:
         print(f"{'':16}{'together':>10}{'separate':>10}{'ratio':>8}")
-        print_table(net, options.rounds)
+        print_table(net, [options.only] if options.only else RECIPES, options.rounds)
 
 
 if __name__ == "__main__":
