@@ -646,7 +646,7 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         identity = *identity, *identify_coin_links(coin_links)
 
         def plan_step(plans: Sequence[Plan]) -> _Step:
-            current = arguments
+            current: Sequence[Any] = arguments
             if len(plans) > max((source.step for source in coin_links.values()), default=-1):
                 current = resolve_linked_coins(arguments, coin_links, partial(_read_output, plans))
             plan_in = partial(_plan_call, app, target.name, current, self._wallet.number)

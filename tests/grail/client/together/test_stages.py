@@ -445,3 +445,26 @@ def test_the_api_rejects_a_wrong_reference(api, reference):
     deposit = ZAP[1] | {"amounts": {"GOLD": reference}}
     error = api.post("together/preview", 400, wallet="bob", steps=[ZAP[0], deposit])
     assert error["error"] == "InvalidInput"
+
+
+class Opener(grail.PooledApp):
+    boxes: Boxes
+
+    @action
+    def make(self, tx):
+        tx.call(self.boxes.make())
+
+
+def test_previews_list_the_called_apps(api):
+    api.net.wallet("alice").deploy(Opener(boxes="BOXES"), name="OPENER")
+    step = {"do": "use", "app": "OPENER", "action": "make"}
+    previews = [
+        api.post("apps/OPENER/preview/make", wallet="bob"),
+        *api.post("together/preview", wallet="bob", steps=[step, step])["steps"],
+    ]
+    called = [callee for preview in previews for callee in preview["called"]]
+    assert [(callee["app"], callee["coins"][0]["id"]) for callee in called] == [
+        ("BOXES", "1"),
+        ("BOXES", "1"),
+        ("BOXES", "2"),
+    ]

@@ -463,10 +463,11 @@ async def offer_action(call: ApiCall, body: actions.Trial) -> Offer:
 async def offer_steps(call: ApiCall, body: together.StepsWish) -> Offer:
     """The card of several steps in one transaction."""
     preview, rows = await together.preview_with_step_rows(call, body)
+    unquoted_request = structs.replace(together.StepsRequest(**_omit_limits(body)), at_least={})
     return Offer(
         together.StepsRequest(**structs.asdict(body), preview=preview.id),
         "Send",
-        unquoted_request=together.StepsRequest(**_omit_limits(body) | {"at_least": {}}),
+        unquoted_request=unquoted_request,
         consent=ACCEPT_RISK if preview.risks else "",
         gets={name: int(units) for name, units in preview.gets.items()},
         limits={name: int(units) for name, units in preview.limits.items() if name in preview.gets},
