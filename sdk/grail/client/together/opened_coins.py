@@ -1,21 +1,22 @@
 """Lets a step take a coin that an earlier step of its block opens.
 
 Such a coin gets another serial number if somebody else opens a coin first, and its previewed number
-is then that of the other person's coin. So a later step names it by its origin, however the user
-has passed it.
+is then that of the other person's coin. So a later step names it by its origin. A plain number
+that could stand for both coins is rejected.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
 from grail.client.app_coins import CoinView, Positions
 from grail.client.arguments.app_arguments import CoinHandle
 from grail.client.guards.trade_limits import Quoted, stale
-from grail.client.together.linked import Linked, Source
+from grail.client.together.linked import Linked, Source, get_formula
 from grail.contract.compiled.description import Description
+from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract
 
 _PREFIX = "opened "
@@ -47,21 +48,76 @@ def _iter_origins(step: int, opened: Sequence[CoinId]) -> Iterator[tuple[CoinId,
         yield coin, Source(step, f"{_PREFIX}{coin.kind} of {coin.app}", earlier)
 
 
-def link_coins(coins: Sequence[CoinId], opened_by_step: Sequence[Sequence[CoinId]]) -> CoinLinks:
-    """Return the origins of those of a new step's coins that earlier steps open."""
-    origins: dict[CoinId, Source] = {}
-    for step, opened in enumerate(opened_by_step):
-        origins.update(_iter_origins(step, opened))
-    return {index: origins[coin] for index, coin in enumerate(coins) if coin in origins}
+class OpenedCoins:
+    """The serial numbers under which a block has shown the coins that its steps open."""
 
+    def __init__(self, block: object) -> None:
+        self._block = block
+        self._origins: dict[CoinId, set[Source]] = {}
 
-def link_serials(coins: Positions, step: int, block: object) -> Positions:
-    """Return a step's new coins with serial numbers that follow it, also as plain integers."""
-    origins = _iter_origins(step, list(map(CoinId.from_view, coins)))
-    return Positions(
-        replace(view, fields={**view.fields, "serial": Linked(coin.serial, origin, block)})
-        for view, (coin, origin) in zip(coins, origins, strict=True)
-    )
+    def forget_from(self, step: int) -> None:
+        """Forget the coins of this step and of all later ones."""
+        for origins in self._origins.values():
+            origins -= {origin for origin in origins if origin.step >= step}
+
+    def record(self, step: int, opened: Sequence[CoinId], views: Positions) -> Positions:
+        """Note what a step and its callees open. Returns its own `views`, with linked serials."""
+        for coin, origin in _iter_origins(step, opened):
+            self._origins.setdefault(coin, set()).add(origin)
+        origins = _iter_origins(step, list(map(CoinId.from_view, views)))
+        return Positions(
+            replace(
+                view, fields={**view.fields, "serial": Linked(coin.serial, origin, self._block)}
+            )
+            for view, (coin, origin) in zip(views, origins, strict=True)
+        )
+
+    def link(self, coins: Sequence[CoinId], user_values: Iterable[object]) -> CoinLinks:
+        """Return the origins of those of a new step's coins that earlier steps open.
+
+        `user_values` are the step's arguments. Call `check_unambiguous` unless it is a repeat.
+        """
+        stated = self._find_stated_origins(user_values)
+        return {
+            index: stated.get(coin) or min(self._origins[coin], key=str)
+            for index, coin in enumerate(coins)
+            if self._origins.get(coin)
+        }
+
+    def check_unambiguous(
+        self,
+        coins: Sequence[CoinId],
+        user_values: Iterable[object],
+        exists: Callable[[CoinId], bool],
+    ) -> None:
+        """Raise `InvalidInput` if a number may stand for a new coin, and also for another one."""
+        stated = self._find_stated_origins(user_values)
+        for coin in coins:
+            origins = self._origins.get(coin)
+            if origins and coin not in stated and (len(origins) > 1 or exists(coin)):
+                step = min(origin.step for origin in origins)
+                raise InvalidInput(
+                    f"the coin number {coin.serial} is ambiguous: step {step + 1} was to open a "
+                    "coin with it, but somebody else has opened one since",
+                    hint="for the new coin, pass an item of that step's `opened`, or its `serial` "
+                    "without int(); for the other coin, begin the block again",
+                )
+
+    def _find_stated_origins(self, user_values: Iterable[object]) -> dict[CoinId, Source]:
+        """Return the coins that are passed as this block's views, or as their linked serials."""
+        stated: dict[CoinId, Source] = {}
+        for value in user_values:
+            if isinstance(value, list | tuple):
+                stated |= self._find_stated_origins(value)
+                continue
+            serial = value.fields.get("serial") if isinstance(value, CoinView) else value
+            if isinstance(origin := get_formula(serial, self._block), Source):
+                stated |= {
+                    coin: origin
+                    for coin, origins in self._origins.items()
+                    if origin in origins and coin.serial == serial
+                }
+        return stated
 
 
 def is_coin_source(source: Source) -> bool:

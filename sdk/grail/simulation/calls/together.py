@@ -41,11 +41,10 @@ from grail.client.together.liquidity_steps import LiquidityStep
 from grail.client.together.opened_coins import (
     CoinId,
     CoinLinks,
+    OpenedCoins,
     hide_new_serials,
     identify_coin_links,
     is_coin_source,
-    link_coins,
-    link_serials,
     read_serial,
 )
 from grail.client.together.receipts import (
@@ -74,6 +73,7 @@ from grail.simulation.engine.arguments import Owned, renew_prices
 from grail.simulation.engine.changes import BalanceChange, NewBalances, commit, compute_balances
 from grail.simulation.engine.coin_arguments import (
     accept_own_changes,
+    has_coin,
     list_coin_ids,
     resolve_linked_coins,
 )
@@ -420,6 +420,7 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         self._limits = limits
         self._once = once
         self._steps: list[_Step | _RepeatedStep] = []
+        self._opened_coins = OpenedCoins(self)
         self._planned_at: set[tuple[World, int, int]] = set()
 
     @property
@@ -496,6 +497,7 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
                 )
         except BaseException:
             del self._steps[step_count:]
+            self._opened_coins.forget_from(step_count)
             raise
         self._limits = swap.add_limits(self._limits, len(self._steps) - 1)
         return swap.summarize()
@@ -636,7 +638,7 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         app = state.app
         self._check_app_fits(app)
         coins = list_coin_ids(self._world, state, arguments)
-        coin_links = link_coins(coins, [step.opened for step in self._steps])
+        coin_links = self._opened_coins.link(coins, [*positional, *keywords.values()])
         values = {**dict(zip(target.method.parameters, positional, strict=False)), **keywords}
         # A linked amount may differ when the block runs again, so it counts by its formula.
         # The keys in older pickles lack the formulas.
@@ -658,7 +660,12 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
             )
 
         identities = [identity] if coin_links else [identity, old_identity]
-        return self._find_repeated_step(app, identities, plan_step) or plan_step(self._plans)
+        if repeated_step := self._find_repeated_step(app, identities, plan_step):
+            return repeated_step
+        self._opened_coins.check_unambiguous(
+            coins, [*positional, *keywords.values()], partial(has_coin, self._world)
+        )
+        return plan_step(self._plans)
 
     def _check_step_compatible(self, step: _Step | _RepeatedStep) -> None:
         if not isinstance(step, _Step):
@@ -675,7 +682,9 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         gets, preview.returned = self._link_results(preview.gets, preview.returned, world.labels)
         preview.gets = Views(world, world.state_of(step.app)).named(gets)
         if step.opened:
-            preview.opened = link_serials(preview.opened, len(self._steps), self)
+            preview.opened = self._opened_coins.record(
+                len(self._steps), step.opened, preview.opened
+            )
         self._steps.append(step)
         self._planned_at.add((world, world.count, world.height))
         self._limits = replace(self._limits, previewed=None)
@@ -758,6 +767,9 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         previewed = replace(_quote_plans(steps, plans), risks=risks)
         self._limits = replace(self._limits, previewed=previewed)
         previews = _add_carrier_sats([*map(SimulatedPreview, plans)])
+        for index, (plan, preview) in enumerate(zip(plans, previews, strict=True)):
+            if opened := list_opened_coins(plan):
+                preview.opened = self._opened_coins.record(index, opened, preview.opened)
         return SimulatedPlans(gets=_sum_gets(previews), steps=previews)
 
     def send(self) -> SimulatedSum:

@@ -49,6 +49,12 @@ def list_coin_ids(world: World, state: AppState, arguments: Sequence[Any]) -> li
     ]
 
 
+def has_coin(world: World, coin: CoinId) -> bool:
+    """Whether a guarded coin is open."""
+    state = world.find_app(coin.app)
+    return state is not None and (coin.kind, coin.serial) in state.coins
+
+
 def resolve_linked_coins(
     arguments: Sequence[Any], links: CoinLinks, read_serial: Callable[[Source], int]
 ) -> Sequence[Any]:

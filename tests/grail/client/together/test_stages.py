@@ -206,6 +206,34 @@ def test_a_new_coin_stays_the_blocks_own_after_a_lost_race(net, name_box):
     assert list_boxes(net) == [("carol", 0), ("bob", 700)]
 
 
+@pytest.mark.parametrize(
+    "name_box", [lambda box: box, lambda box: box.serial], ids=["view", "serial"]
+)
+def test_a_new_coin_of_the_blocks_preview_follows_its_step_too(net, name_box):
+    boxes, carol = net.app("BOXES"), net.wallet("carol")
+    t = net.wallet("bob").together()
+    t.use(boxes.make())
+    carol.use(boxes.make())
+    [box] = t.preview().steps[0].opened
+    carol.use(boxes.make())
+    t.use(boxes.fill(name_box(box), 700))
+    t.send()
+    assert list_boxes(net) == [("carol", 0), ("carol", 0), ("bob", 700)]
+
+
+def test_a_number_of_a_new_coin_and_of_another_persons_coin_is_rejected(net):
+    boxes = net.app("BOXES")
+    t = net.wallet("bob").together()
+    [own] = t.use(boxes.make()).opened
+    [carols] = net.wallet("carol").use(boxes.make()).opened
+    for box in carols, int(own.serial):
+        with pytest.raises(InvalidInput):
+            t.use(boxes.fill(box, 700))
+    t.use(boxes.fill(own, 700))
+    t.send()
+    assert list_boxes(net) == [("carol", 0), ("bob", 700)]
+
+
 def test_a_coin_may_change_in_the_block_but_not_before_it(net):
     bob, boxes = net.wallet("bob"), net.app("BOXES")
     bob.use(boxes.make())
@@ -245,7 +273,7 @@ def test_a_killed_block_pays_once_although_its_coin_has_another_number(
 
     def fill_block():
         t = bob.together()
-        add_box(t, net)
+        add_box(t, net, lambda box: int(box.serial))
         add_zap(t)
         return t
 

@@ -46,7 +46,6 @@ from grail.client.together.opened_coins import (
     hide_new_serials,
     identify_coin_links,
     is_coin_source,
-    link_coins,
     read_serial,
 )
 from grail.client.together.receipts import (
@@ -236,18 +235,25 @@ def list_opened_coins(planned: Planned) -> list[CoinId]:
     return opened
 
 
-def link_step_coins(step: Step, plans: Sequence[Planned]) -> Step:
-    """Return a new step whose coins follow the earlier steps that open them."""
+def list_step_coins(step: Step) -> list[CoinId]:
+    """Return the guarded coins among a step's arguments: its app's, and then those of others."""
     arguments = step.arguments
-    if not plans or not (arguments.coins or arguments.foreign):
-        return step
     coins = [CoinId(step.app.contract, handle.kind, handle.serial) for handle in arguments.coins]
     for name, (field_index, handle) in arguments.foreign.items():
         peer = follow_route(step.app.now(), (field_index,))
         class_names = [coin_class.name for coin_class in peer.description.coins]
         kind = class_names.index(cast(ForeignCoinType, step.method.types[name]).coin)
         coins.append(CoinId(peer.contract, kind, handle.serial))
-    return replace(step, coin_links=link_coins(coins, list(map(list_opened_coins, plans))))
+    return coins
+
+
+def has_coin_on_chain(app: AsyncDeployedApp, coin: CoinId) -> bool:
+    """Whether a coin of an app, or of one that its fields name, was open at the last refresh."""
+    chain = app.now()
+    guard = next(each for each in (chain, *chain.peers.values()) if each.contract == coin.app)
+    utxos = app.session.ledger.holders(coin.app.nft, coin.kind)
+    keys = (read_coin_key(guard.description, coin.app, utxo) for utxo in utxos)
+    return (coin.kind, coin.serial) in keys
 
 
 def _find_reach(planned: Planned) -> StepReach:
