@@ -9,33 +9,44 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
+from enum import Enum, auto
 
 from grail.client.guards.name_clashes import AppWarning
 from grail.errors import GrailError
+
+
+class Arrival(Enum):
+    """When a trial gives an app the units that a callee pays it."""
+
+    WAITING = auto()
+    """They wait for `tx.collect`."""
+    BEFORE = auto()
+    """They are in the main UTXO from the start."""
+    AT_CALL = auto()
+    """The callee's call adds them to the main UTXO, so a difference of balances has them."""
 
 
 def iter_late_payment_risks[T](
     label: str,
     payments: Iterable[tuple[T, int]],
     gains: Mapping[T, int],
-    run_trial: Callable[[T, int, bool], Mapping[T, int]],
+    run_trial: Callable[[T, int, Arrival], Mapping[T, int]],
     format_amount: Callable[[T, int], str],
 ) -> Iterator[Warning]:
     """Yield a risk if the user would get more, had the callees' payments to the app arrived.
 
     - `payments`: the token and the units of each payment of a callee `to=` the called app.
     - `gains`: what the sender and the owners among the arguments get, by token.
-    - `run_trial`: returns such gains if the app had more units of a token. If its last argument is
-      true, they wait for `tx.collect`; else they are in the main UTXO.
+    - `run_trial`: returns such gains if the app had more units of a token.
     """
     totals = Counter[T]()
     for token, units in payments:
         totals[token] += units
     for token, units in (+totals).items():
-        for is_waiting in True, False:
+        for arrival in Arrival:
             losses = Counter[T]()
             with suppress(GrailError):  # the app rejects the call in that state
-                losses.update(run_trial(token, units, is_waiting))
+                losses.update(run_trial(token, units, arrival))
                 losses.subtract(gains)
             if losses := +losses:
                 loss = " and ".join(format_amount(*each) for each in losses.items())

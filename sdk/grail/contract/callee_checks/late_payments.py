@@ -13,10 +13,10 @@ from collections.abc import Iterable, Iterator, Sequence
 from types import FunctionType
 from typing import Any
 
-from grail.contract.app_class.interfaces.signatures import get_app_value_fields
 from grail.contract.app_class.utxo_classes import (
     actions_of,
     collect_app_code,
+    fields_of,
     get_app_fields,
     get_own_tokens,
 )
@@ -24,6 +24,7 @@ from grail.contract.callee_checks.field_values import FieldValues
 from grail.contract.callee_checks.late_uses import InterfacePayment, LateUse
 from grail.contract.compiled.description import SATS, Description, ExecutionPath
 from grail.contract.compiled.input_sources import InputSources
+from grail.contract.datatypes.declarations.app_values import AppId
 from grail.contract.datatypes.own_tokens import identity
 from grail.contract.language.doubts import Flaw
 from grail.contract.reflection import source
@@ -35,10 +36,15 @@ _PAYEE_POSITIONS = {"pay_out": 2, "mint": 1, "buy_shares": 3}
 
 def may_get_late_payment(app: Any, values: FieldValues) -> bool:
     """Return whether a callee of a new app may pay `to=` an owner. This needs no trace."""
-    if not collect_app_code(app).uses("call"):
+    if not collect_app_code(app).uses("call", "swap"):
         return False
-    app_values = get_app_value_fields(app)
+    app_values = _list_app_values(app)
     return _has_paying_callee(app) or any(values.describe_if_paying((name,)) for name in app_values)
+
+
+def _list_app_values(app: Any) -> list[str]:
+    """Return the fields that hold an app behind an interface, exchanges included."""
+    return [name for name, type_ in fields_of(app).items() if issubclass(type_, AppId)]
 
 
 def check_late_uses(app: Any, uses: Iterable[LateUse], values: FieldValues) -> None:
@@ -114,7 +120,7 @@ def _has_paying_callee(app: Any) -> bool:
         ]
         if may_pay_owner(callee, actions):
             return True
-        if actions and (get_app_value_fields(callee) or _has_paying_callee(callee)):
+        if actions and (_list_app_values(callee) or _has_paying_callee(callee)):
             return True
     return False
 

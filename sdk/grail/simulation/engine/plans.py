@@ -24,6 +24,7 @@ from grail.contract.datatypes.abi.composites import Items
 from grail.contract.datatypes.abi.types import Leaf
 from grail.contract.datatypes.maps.journal import MAX_ENTRIES
 from grail.contract.execution.plain.around import (
+    CallContext,
     PendingPayments,
     ResolvedApp,
     add_pending_payment,
@@ -99,11 +100,12 @@ class Plan:
         *,
         show_prints: bool = True,
         substitute: Callable[..., Any] | None = None,
+        context: CallContext | None = None,
     ) -> None:
         """Run the call. Raises `Unsatisfied` if the app refuses, and `InvalidInput`.
 
         Without `show_prints`, an accepted call does not print until `show()`. For `substitute`, see
-        `PlainApp.run`.
+        `PlainApp.run`. A `context` replaces the app's own.
         """
         self.world = world
         self.state = state
@@ -119,6 +121,8 @@ class Plan:
                 for argument in arguments
             ]
         app = state.app
+        if context is None and (state.waiting or app.plain.uses_others):
+            context = build_call_context(world, state, sender)
         try:
             tx = app.plain.run(
                 name,
@@ -130,9 +134,7 @@ class Plan:
                 scope=app.scope,
                 shows=show_prints,
                 substitute=substitute,
-                around=build_call_context(world, state, sender)
-                if state.waiting or app.plain.uses_others
-                else None,
+                around=context,
             )
         except Refusal as rejection:
             __tracebackhide__ = True  # pytest would print `arguments`, which may be secret

@@ -14,7 +14,7 @@ from dataclasses import replace
 from functools import lru_cache, partial
 from typing import Any
 
-from grail.client.guards.late_payments import iter_late_payment_risks
+from grail.client.guards.late_payments import Arrival, iter_late_payment_risks
 from grail.client.guards.leaf_values import collect_numbers
 from grail.contract.callee_checks.deploy import CallerFacts, check_callees
 from grail.contract.callee_checks.field_values import DeployedCallee
@@ -24,7 +24,7 @@ from grail.contract.execution.plain.around import add_pending_payment
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.display import amount
 from grail.errors import GrailError
-from grail.simulation.engine.other_apps import find_state_by_token
+from grail.simulation.engine.other_apps import build_call_context, find_state_by_token
 from grail.simulation.engine.plans import Plan, QuotePlan
 from grail.simulation.engine.world import Deployed, World
 
@@ -79,16 +79,21 @@ def iter_call_risks(plan: Plan) -> Iterator[Warning]:
                 gains.update(dict(zip(call.tokens, amounts, strict=True)))
         return gains
 
-    def run_trial(token: int, units: int, is_waiting: bool) -> Mapping[int, int]:
-        if is_waiting:
-            richer = replace(state, waiting=add_pending_payment(state.waiting, token, units))
-        else:
-            holds = list(state.pool.holds)
-            holds[-1 if token == state.tokens[-1] else state.tokens.index(token)] += units
-            richer = replace(state, pool=state.pool._replace(holds=tuple(holds)))
-        arguments = list(plan.arguments)
+    def run_trial(token: int, units: int, arrival: Arrival) -> Mapping[int, int]:
+        trial_state = state
+        context = build_call_context(plan.world, state, plan.sender)
+        match arrival:
+            case Arrival.WAITING:
+                context = context._replace(waiting=add_pending_payment(state.waiting, token, units))
+            case Arrival.BEFORE:
+                holds = list(state.pool.holds)
+                holds[-1 if token == state.tokens[-1] else state.tokens.index(token)] += units
+                trial_state = replace(state, pool=state.pool._replace(holds=tuple(holds)))
+            case Arrival.AT_CALL:
+                context = context._replace(prompt_token=token)
+        call = plan.name, list(plan.arguments), plan.sender
         return sum_gains(
-            QuotePlan(plan.world, richer, plan.name, arguments, plan.sender, show_prints=False)
+            QuotePlan(plan.world, trial_state, *call, show_prints=False, context=context)
         )
 
     def format_amount(token: int, units: int) -> str:

@@ -39,6 +39,26 @@ class Bank(grail.PooledApp, Payer):
     def stored(self, tx, n: U64):
         tx.pay_out(self.asset, n, to=self.payee)
 
+class Late(grail.PooledApp, grail.Exchange):
+    usd: Token
+    tip: Token
+    payee: Owner = grail.NOBODY
+    def start(self, tx):
+        tx.pay_in(self.usd, 100_000)
+    @action
+    def note(self, tx, owner: Owner):
+        self.payee = owner
+    @action
+    def trade(self, tx, give: Token, amount: U64, get: Token):
+        tx.require(give == self.tip and get == self.usd)
+        tx.pay_out(self.usd, amount, to=self._find_payee(tx))
+    def _find_payee(self, tx):
+        return self.payee
+
+class LateToSender(Late):
+    def _find_payee(self, tx):
+        return tx.sender
+
 class Relay(grail.PooledApp):
     asset: Token
     bank: Bank
@@ -84,6 +104,7 @@ class Caller(grail.PooledApp):
 SEND = "tx.call(self.callee.send(n, self))"
 COLLECT = "tx.collect(self.usd)"
 PAY_ALL = "tx.pay_out(self.usd, self.holds(self.usd), allow_zero=True)"
+PAY_SWAP = "tx.pay_out(self.usd, tx.swap(self.callee, self.tip, n, get=self.usd, min_out=0), to=to)"
 PAY_ALL_LATER = f"{COLLECT}; {PAY_ALL}"
 
 
@@ -95,6 +116,8 @@ def deploy(network, callee, body):
         app = alice.deploy(CALLEES.Relay(asset=usd, bank=bank))
     elif callee == "Courier":
         app = alice.deploy(CALLEES.Courier(usd=usd, tip=tip))
+    elif callee == "grail.Exchange":
+        app = alice.deploy(CALLEES.LateToSender(usd=usd, tip=tip))
     caller = module_of(CALLER.format(module=CALLEES.__name__, callee=callee, body=body)).Caller
     return alice, bank, alice.deploy(caller(usd=usd, tip=tip, boss=alice, callee=app))
 
@@ -110,6 +133,7 @@ REJECTED = {
     "a field holds self": ("Bank", f"tx.call(self.callee.send(n, self.me)); {PAY_ALL_LATER}"),
     "a deeper callee": ("Relay", f"tx.call(self.callee.relay(n)); {PAY_ALL_LATER}"),
     "a token as an argument": ("Courier", f"tx.call(self.callee.bring(self.usd, n)); {PAY_ALL_LATER}"),
+    "a swap's result": ("grail.Exchange", PAY_SWAP),
     "an interface's receiver": ("Payer", f"{SEND}; {PAY_ALL_LATER}"),
     "an interface's sender": ("Payer", f"tx.call(self.callee.back(n)); {PAY_ALL_LATER}"),
 }  # fmt: skip
@@ -163,7 +187,27 @@ def check_that_a_preview_accepts_the_loss(network):
 
 
 def test_a_deployed_apps_loss_is_named_and_a_preview_accepts_it():
-    check_that_a_preview_accepts_the_loss(grail.simulate())
+    alice, _ = check_that_a_preview_accepts_the_loss(grail.simulate())
+    check_that_a_swaps_loss_is_named(alice)
+
+
+def test_a_difference_of_balances_that_misses_a_stored_payee_is_named():
+    call = "had = self.holds(self.usd); tx.call(self.callee.stored(n))"
+    body = f"{call}; tx.pay_out(self.usd, self.holds(self.usd) - had, to=to); {COLLECT}"
+    alice, bank, app = deploy(grail.simulate(), "Bank", body)
+    alice.use(bank.note(0, app))
+    with pytest.raises(InvalidInput, match="5,000 USD too little"):
+        alice.use(app.leave(5_000, alice))
+
+
+def check_that_a_swaps_loss_is_named(alice):
+    exchange = alice.deploy(CALLEES.Late(usd="USD", tip="TIP"))
+    body = f"{COLLECT}; {PAY_SWAP}"
+    source = CALLER.format(module=CALLEES.__name__, callee="grail.Exchange", body=body)
+    app = alice.deploy(module_of(source).Caller(usd="USD", tip="TIP", boss=alice, callee=exchange))
+    alice.use(exchange.note(app))
+    with pytest.raises(InvalidInput, match="5,000 USD too little"):
+        alice.use(app.leave(5_000, alice))
 
 
 def test_a_treasury_that_pays_a_fixed_owner_needs_no_preview():
@@ -176,6 +220,7 @@ def test_a_treasury_that_pays_a_fixed_owner_needs_no_preview():
 def test_a_chain_rejects_the_deploys_and_names_the_loss():
     with grail.local(1, 1, automine=True) as net:
         alice, bank = check_that_a_preview_accepts_the_loss(net)
+        check_that_a_swaps_loss_is_named(alice)
         for case in "a collect after the call", "an interface's receiver":
             callee, body = REJECTED[case]
             caller = module_of(

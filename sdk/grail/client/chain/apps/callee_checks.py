@@ -10,8 +10,9 @@ from typing import Any
 
 from grail.client.chain.apps import related_apps
 from grail.client.chain.apps.payee_checks import iter_payments
-from grail.client.guards.late_payments import iter_late_payment_risks
+from grail.client.guards.late_payments import Arrival, iter_late_payment_risks
 from grail.client.guards.leaf_values import read_state_fields
+from grail.contract.app_class.other_apps.links import Invoke
 from grail.contract.compiled.description import Description, ExecutionPath
 from grail.display import amount
 from grail.display.amounts import SATS_DENOMINATION
@@ -21,6 +22,7 @@ from grail.payments.session import Session
 from grail.protocol.charms.app import App, script_fe
 from grail.types import TxOut
 from grail.wallet.coins import Coin
+from grail.zk.r1cs import MODULUS
 
 
 def check_deploy(session: Session, app: Any, fields: Mapping[str, int]) -> None:
@@ -78,8 +80,12 @@ def iter_call_risks(
                 gains[token] += units
         return gains
 
-    def run_trial(token: App | None, units: int, is_waiting: bool) -> Mapping[App | None, int]:
-        if is_waiting:
+    def run_trial(token: App | None, units: int, arrival: Arrival) -> Mapping[App | None, int]:
+        if arrival is Arrival.AT_CALL:
+            gains = Counter(sum_gains(planned))
+            gains.update(_measure_prompt_gains(planned, token, {*users, script_fe(planned.sender)}))
+            return gains
+        if arrival is Arrival.WAITING:
             payment = _add_units(Coin(NO_COIN, TxOut(CARRIER, app.script)), token, units)
             return sum_gains(plan_again(replace(app, waiting=(*app.waiting, payment))))
         return sum_gains(plan_again(replace(app, pool=_add_units(main_utxo, token, units))))
@@ -97,6 +103,54 @@ def iter_call_risks(
     yield from iter_late_payment_risks(
         label, payments, sum_gains(planned), run_trial, format_amount
     )
+
+
+def _measure_prompt_gains(
+    planned: Planned, token: App | None, users: Collection[int]
+) -> Counter[App | None]:
+    """Return what users would gain if callees behind interfaces paid a token to the app at once.
+
+    Only a token in a call's bounds is an input of the circuit. For any other, and for the callee of
+    an app field, the compiler has already reduced a difference of balances to a constant.
+    """
+    outcome = planned.outcome
+    address = script_fe(planned.app.script)
+    late_units = Counter[int]()
+    for call in planned.called:
+        for owner, paid_token, units in iter_payments(call):
+            if (owner, paid_token) == (address, token):
+                late_units[call.app.contract.token.fe] += units
+    private = dict(outcome.private)
+    gains = Counter[App | None]()
+    for request in outcome.way.links.requests:
+        if not isinstance(request, Invoke) or request.route:
+            continue
+        names = {outcome.value(terms): f"units{i}" for i, terms in enumerate(request.tokens)}
+        name = request.prefix + ("sats" if token is None else names.get(token.fe, ""))
+        if name in private:
+            units = late_units[outcome.value(request.app)]
+            private[name] = (private[name] + units) % MODULUS
+            gains[token] += units
+    if not gains[token]:
+        return Counter()
+    wires, _ = outcome.way.run_once(outcome.facts, private)
+    gains.update(_sum_kept_units(planned, users))
+    gains.subtract(_sum_kept_units(replace(planned, outcome=replace(outcome, wires=wires)), users))
+    return gains
+
+
+def _sum_kept_units(planned: Planned, users: Collection[int]) -> Counter[App | None]:
+    """Return what an action leaves in the app's coins, or pays to others than these users."""
+    outcome = planned.outcome
+    fields = [outcome.value(terms) for terms in outcome.way.main_utxo_after.fields]
+    kept = Counter[App | None]({planned.app.contract.token: -outcome.minted})
+    for coin in outcome.way.coins:
+        kept.update(planned.app.units(outcome, coin.units, fields))
+        kept[None] += outcome.value(coin.sats)
+    for owner, token, units in iter_payments(planned):
+        if owner not in users:
+            kept[token] += units
+    return kept
 
 
 def _count_collected_coins(planned: Planned) -> int:

@@ -20,6 +20,8 @@ class CallContext(NamedTuple):
     waiting: PendingPayments
     apps: Mapping[str, ResolvedApp]
     resolver: AppResolver | None = None
+    prompt_token: int | None = None
+    """In a trial: callees' payments of this token `to=` the app arrive at once. Sats are 0."""
 
 
 class ResolvedApp(NamedTuple):

@@ -35,6 +35,7 @@ from grail.contract.execution.plain.call import PlainCall
 from grail.contract.execution.plain.ids import PlainToken
 from grail.contract.execution.plain.other_apps import (
     check_one_action_per_app,
+    credit_prompt_payments,
     run_nested_call,
     settle_nested_call,
 )
@@ -94,6 +95,7 @@ def invoke_interface_action(tx: PlainCall, pending: Invoking, pay: object, get: 
                 raise Refusal(messages.takes_more, compared=(-units, "at most", -limit))
             raise Refusal(messages.gives_less, compared=(units, "at least", limit))
     settle_nested_call(tx, reply.gets, call_text)
+    credit_prompt_payments(tx)
     pairs = zip(signature.results, reply.results, strict=True)
     return signature.result([tx.types[type_].read(number) for type_, number in pairs])
 
