@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from urllib.parse import quote
 
-from grail.client.chain.stolen_funds import PublishedTheft, find_thefts, sum_funds
+from grail.client.chain.stolen_funds import describe_vault_loss, find_thefts, sum_funds
 from grail.client.overview.units import ViewUnits
 from grail.client.results.reserves import Reserves
 from grail.display import Html, amount, tag
@@ -17,7 +17,6 @@ from grail.page.api.thefts import list_local_deposits
 from grail.page.api.values import format_app_id
 from grail.page.forms import render_form, render_form_output, render_select
 from grail.page.transactions import render_tx_link
-from grail.payments.balance_change import SATS
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.thefts.app_drain import list_funded_coins
@@ -153,7 +152,7 @@ def render_vault_losses(session: Session, reserves: Reserves) -> Html | None:
             "holders can peg out."
         )
     rows = [
-        (_describe_vault_loss(theft), render_tx_link(theft.txid))
+        (describe_vault_loss(theft), render_tx_link(theft.txid))
         for theft in find_thefts(session, session.zkbtc)
     ]
     if rows:
@@ -163,11 +162,3 @@ def render_vault_losses(session: Session, reserves: Reserves) -> Html | None:
     if not notices:
         return None
     return section("losses", tag("p", " ".join(notices), class_="alarm"), facts(*rows))
-
-
-def _describe_vault_loss(theft: PublishedTheft) -> str:
-    if not theft.deposit_sats:
-        return f"the vault lost {amount(theft.lost.get(SATS, 0))}"
-    share = "no" if theft.is_void else "too little"
-    deposit = f"a deposit of {amount(theft.deposit_sats)}"
-    return f"{deposit} went into the vault, but its owner got {share} zkBTC"

@@ -12,9 +12,15 @@ from dataclasses import dataclass, replace
 
 from grail.apps.zkbtc.peg_in import SETTLE
 from grail.bitcoin.network import REGTEST
-from grail.client.chain.stolen_funds import format_funds, is_destroyed, is_void, sum_funds
+from grail.client.chain.stolen_funds import (
+    describe_theft,
+    format_funds,
+    is_destroyed,
+    is_void,
+    sum_funds,
+)
 from grail.client.deposits import PendingDeposit
-from grail.display import Cell, Html, Renderable, tag
+from grail.display import Cell, Html, Renderable, amount, tag
 from grail.draft.assembled import Assembled
 from grail.draft.draft import Purse
 from grail.errors import InvalidInput, NodeError
@@ -29,6 +35,7 @@ from grail.payments.request_log import IT_WORKED, UNANSWERED, WAS_REFUSED
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.protocol.requests.frames import vote_frame
+from grail.quorum.readiness import HALTED_HINT, HALTED_REASON, HALTED_RULE
 from grail.thefts import gates, transactions
 from grail.thefts.app_drain import draft_app_drain, list_funded_coins
 from grail.thefts.gates import SILENT, GatePath
@@ -62,7 +69,7 @@ class Theft(Renderable):
     - `why`, `got`, `expected`: details of the first refusal
     - `receipt`: receipt of the theft, if a quorum agreed and the theft took place
     - `broken_rules`: the rules of apps and tokens that it breaks, also if nobody checked them
-    - `effect`: what the thief has gained, and what nobody has any more, if it took place
+    - `effect`: what was lost, and what the thief has gained, if it took place
     """
 
     what: str
@@ -105,8 +112,9 @@ class Theft(Renderable):
             return f"{agreed} of {len(answers)} operators agreed"
         silent = answers.count(SILENT)
         if self.refused_by:
-            silence = f", and {silent} did not answer" if silent else ""
-            return f"refused by {len(self.refused_by)} of {len(answers)} operators{silence}"
+            others = f", and {agreed} agreed" if agreed else ""
+            others += f", and {silent} did not answer" if silent else ""
+            return f"refused by {len(self.refused_by)} of {len(answers)} operators{others}"
         if agreed:
             return f"{silent} of {len(answers)} operators did not answer, and {agreed} agreed"
         return "nobody answered"
@@ -186,7 +194,21 @@ async def steal(session: Session, thief: Account, loot: Loot, how: str = "") -> 
         title, assembled = _draft_vault_theft(session, funding)
     else:
         title, assembled = _draft_app_theft(session, contract, funding, how)
-    return await _submit_theft_to_operators(session, thief, f"{thief.name} {title}", assembled)
+    theft = await _submit_theft_to_operators(session, thief, f"{thief.name} {title}", assembled)
+    _check_was_judged(theft)
+    return theft
+
+
+def _check_was_judged(theft: Theft) -> None:
+    """Raise `InvalidInput` if the operators would have refused an honest call as well."""
+    rules = set() if theft.succeeded else set(theft.answers.values())
+    if HALTED_RULE in rules:
+        raise InvalidInput(f"this theft was not checked: {HALTED_REASON}", hint=HALTED_HINT)
+    if "ParentUnsafe" in rules:
+        raise InvalidInput(
+            "the theft's coins need a block first, as they would for an honest call",
+            hint=WAIT_FOR_BLOCK_HINT,
+        )
 
 
 def _draft_vault_theft(session: Session, funding: Purse) -> tuple[str, Assembled]:
@@ -274,11 +296,6 @@ async def _submit_theft_to_operators(
     transport = session.ranked(scope.keys)
     asked_at = time.time()
     replies = await poll_operators(session, vote_frame(request), transport, len(scope.keys))
-    if any(rejection.rule == "ParentUnsafe" for rejection in replies.refusals.values()):
-        raise InvalidInput(  # this refusal says nothing about the theft
-            "the theft's coins need a block first, as they would for an honest call",
-            hint=WAIT_FOR_BLOCK_HINT,
-        )
     names = [session.file.name_of(key) for key in scope.keys]
     answers = dict.fromkeys(sorted(names), "")
     answers |= {names[rank]: rejection.rule for rank, rejection in replies.refusals.items()}
@@ -310,7 +327,7 @@ async def _submit_theft_to_operators(
 
 
 def _describe_effect(session: Session, thief: Account, assembled: Assembled) -> str:
-    """Say what a published theft has gained, before its fee, and which tokens it has destroyed."""
+    """Say what a published theft has taken, what the thief has of it, and what is void."""
     tx, labels = assembled.tx, session.labels
     spent = [spend.coin for spend in assembled.spends]
     made = [
@@ -322,7 +339,10 @@ def _describe_effect(session: Session, thief: Account, assembled: Assembled) -> 
     gained = sum_funds(own_made, labels) - sum_funds(own_spent, labels)
     own_fee = assembled.fee if own_spent else 0  # a deposit pays the fee of its own peg-in
     gained[SATS] = sum(c.sats for c in own_made) - sum(c.sats for c in own_spent) + own_fee
-    effect = f"{thief.name} got {format_funds(+gained, labels) or 'nothing'}."
+    losses = describe_theft(session, tx)
+    fee_text = f", and paid a fee of {amount(own_fee)}" if own_fee else ""
+    gains = f"{thief.name} got {format_funds(+gained, labels) or 'nothing'}{fee_text}"
+    effect = "; ".join(filter(None, (losses, gains))) + "."
     verdict = session.ledger.verdict(tx.txid)
     if verdict is not None and is_void(verdict) and assembled.spell and any(assembled.spell.outs):
         effect += (

@@ -27,6 +27,7 @@ from grail.errors import (
     Unsatisfied,
 )
 from grail.payments.pending_actions import AlreadyPaid
+from grail.quorum.readiness import HALTED_HINT, HALTED_REASON, HALTED_RULE
 from grail.wallet.coins import Balance, Coin
 from grail.wallet.names import Labels
 from grail.wallet.rejected_amounts import get_amount_hint
@@ -357,7 +358,11 @@ def _describe_full_chain(_error: GrailError, reader: Reader, _text: ErrorText) -
     return ErrorText("Not done yet", "This call needs a new block first.", hint)
 
 
-def _describe_missing_quorum(_error: GrailError, reader: Reader, text: ErrorText) -> ErrorText:
+def _describe_missing_quorum(error: GrailError, reader: Reader, text: ErrorText) -> ErrorText:
+    if HALTED_RULE in str(error):
+        advice = "tell the site's author" if reader.is_visitor else HALTED_HINT
+        hint = f"a retry does not help: {advice}"
+        return structs.replace(text, message=f"The {HALTED_REASON}.", hint=hint)
     if reader.is_in_process and not reader.is_visitor:  # a devnet's own hint knows what is stopped
         return structs.replace(
             text, hint=f"if any are stopped, start them under Operators; {text.hint}"

@@ -81,6 +81,7 @@ def test_a_quorum_of_dishonest_operators_empties_the_vault_and_one_less_does_not
         theft = world.mallory.steal(world.net.zkbtc)
         assert not theft.succeeded
         assert theft.refused_by == ["operator-03", "operator-04"]
+        assert "2 agreed" in str(theft)
         world.net.corrupt(3)
         assert world.mallory.steal(world.net.zkbtc).succeeded
         world.net.mine()
@@ -233,13 +234,14 @@ def test_void_tokens_are_not_called_the_thiefs(world: World) -> None:
         world.net.corrupt(3)
         effect = world.mallory.steal(world.loot["pool"]).effect
         assert "void" in effect
-        assert "TOK" not in effect
+        assert "500,000 TOK" in effect
+        assert "mallory got nothing" in effect
         assert "got 1,000 sats." in world.mallory.steal(world.loot["deposit"]).effect
         with pytest.raises(InvalidInput, match="theft"):
             world.net.app("POOL").state  # noqa: B018
     with world.net.undo(), world.net.without("ProofInvalid"):
         effect = world.mallory.steal(world.loot["pool"]).effect
-        assert "500,000 TOK" in effect
+        assert "500,000 TOK" in effect.partition("mallory got")[2]
         assert "void" not in effect
 
 
@@ -261,3 +263,11 @@ def test_a_robbed_vault_says_what_is_missing(world: World) -> None:
             world.alice.peg_out(int(rejection.value.details["maximum"]))
         assert world.mallory.steal(world.net.zkbtc).succeeded, "a small vault can be robbed too"
         assert world.net.books().vault == 0
+
+
+@pytest.mark.parametrize("loot", ["pool", "deposit", "vault"])
+def test_a_theft_is_listed_as_one_even_if_no_rule_was_checked(world: World, loot: str) -> None:
+    with world.net.undo(), world.net.without("ProofInvalid", "RowPayee", "TurnstileBroken"):
+        world.mallory.steal(world.loot[loot])
+        assert world.mallory.history()[-1].action == "Theft"
+    assert "Theft" not in [entry.action for entry in world.alice.history()]

@@ -41,29 +41,47 @@ class PublishedTheft:
 
 def find_thefts(session: Session, contract: Contract) -> list[PublishedTheft]:
     """Return the thefts of an app's coins, or of zkBTC's vault and deposits, the newest first."""
-    ledger = session.ledger
-    thefts = []
-    for tx in ledger.newest():
-        verdict = ledger.verdict(tx.txid)
-        if verdict is not None and (is_void(verdict) or _lacks_real_proof(verdict, contract)):
-            theft = _measure_theft(session, contract, tx, is_void=is_void(verdict))
-            thefts += [theft] if theft else []
-    return thefts
+    thefts = (read_theft(session, contract, tx) for tx in session.ledger.newest())
+    return [theft for theft in thefts if theft]
+
+
+def read_theft(session: Session, contract: Contract, tx: Tx) -> PublishedTheft | None:
+    """Return what a transaction has stolen from one app, or None if it has not."""
+    verdict = session.ledger.verdict(tx.txid)
+    if verdict is None or not (is_void(verdict) or _was_let_through(verdict, contract)):
+        return None
+    return _measure_theft(session, contract, tx, is_void=is_void(verdict))
+
+
+def describe_theft(session: Session, tx: Tx) -> str:
+    """Say who has lost what in a transaction. Returns "" unless it is a theft."""
+    verdict = session.ledger.verdict(tx.txid)
+    if verdict is None:
+        return ""
+    spell = verdict.checked.spell if verdict.checked else spells.readable(tx)
+    losses = []
+    for contract in spell.contracts if spell else ():
+        theft = read_theft(session, contract, tx)
+        if theft and contract == session.zkbtc:
+            losses.append(describe_vault_loss(theft))
+        elif theft:
+            lost = format_funds(theft.lost, session.labels) or "its state"
+            losses.append(f"{session.labels.show(contract.token)} lost {lost}")
+    return "; ".join(losses)
+
+
+def describe_vault_loss(theft: PublishedTheft) -> str:
+    """Say what a theft of zkBTC's vault, or of a deposit, has done."""
+    if not theft.deposit_sats:
+        return f"the vault lost {amount(theft.lost.get('sats', 0))}"
+    share = "no" if theft.is_void else "too little"
+    deposit = f"a deposit of {amount(theft.deposit_sats)}"
+    return f"{deposit} went into the vault, but its owner got {share} zkBTC"
 
 
 def is_theft(session: Session, tx: Tx) -> bool:
     """Whether `find_thefts` has a transaction for any app."""
-    verdict = session.ledger.verdict(tx.txid)
-    if verdict is None:
-        return False
-    if is_void(verdict):
-        spent_apps = (app for txin in tx.inputs for app in charms_at(session, txin.outpoint))
-        contracts = {session.zkbtc, *(app.contract for app in spent_apps)}
-    else:
-        signed_inputs = verdict.checked.quorum_inputs if verdict.checked else ()
-        signed = {entry.contract for entry in signed_inputs}
-        contracts = {contract for contract in signed if _lacks_real_proof(verdict, contract)}
-    return any(_measure_theft(session, each, tx, is_void=is_void(verdict)) for each in contracts)
+    return bool(describe_theft(session, tx))
 
 
 def is_void(verdict: Validated) -> bool:
@@ -90,11 +108,14 @@ def format_funds(funds: Mapping[str, int], labels: Labels) -> str:
     return " and ".join(amount(n, labels.denominations.of(name)) for name, n in funds.items())
 
 
-def _lacks_real_proof(verdict: Validated, contract: Contract) -> bool:
-    """Whether the quorum signed for a contract that has no proof, or a proof of zeros."""
+def _was_let_through(verdict: Validated, contract: Contract) -> bool:
+    """Whether an accepted transaction pays an escrow to a third party, or has no real proof."""
     checked = verdict.checked
     if checked is None or all(entry.contract != contract for entry in checked.quorum_inputs):
         return False
+    rows = checked.spell.inputs(contract).rows
+    if any(checked.tx.outputs[row.output].script != row.owner_script for row in rows):
+        return True
     contracts = checked.spell.contracts
     return not any(
         contracts[entry.contract] == contract and any(entry.proof) for entry in checked.spell.proofs

@@ -7,7 +7,7 @@ from contextlib import suppress
 from grail.bitcoin.tx import Tx
 from grail.client.chain.apps.deployed_list import format_app_name
 from grail.client.chain.apps.past_calls import find_callers
-from grail.client.chain.stolen_funds import is_theft
+from grail.client.chain.stolen_funds import describe_theft
 from grail.client.chain.tracing.from_chain import list_actions_in_tx
 from grail.client.deposits import Terms
 from grail.display import amount
@@ -102,10 +102,8 @@ def describe_transaction(session: Session, tx: Tx, flow: Flow | None) -> tuple[s
     if flow is None:
         return "Transaction", "unknown inputs"
     happened = flow.happened
-    if is_theft(session, tx):  # its spell may claim any action
-        summary = f"{format_senders(flow)} broke the rules"
-        # A void transaction's flow shows no tokens, so it would understate the loss.
-        return THEFT, f"{summary}: {happened}" if happened and not flow.doubt else summary
+    if losses := describe_theft(session, tx):  # its spell may claim any action
+        return THEFT, f"{losses}; sent by {format_senders(flow)}"
     if calls := list_sender_calls(session, tx):
         actions = ", ".join(f"{name}.{action}" for name, action in calls)
         return actions, happened or f"{format_senders(flow)} paid only the fee"

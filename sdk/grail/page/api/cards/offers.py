@@ -15,6 +15,7 @@ from grail.client.chain.liquidity.providers import read_provider
 from grail.client.chain.max_amount.chain_search import FEE_RESERVE
 from grail.client.chain.max_amount.whole_balance import QUOTE_INTENT, WholeBalance
 from grail.client.chain.peg_outs import draft_peg_outs
+from grail.client.chain.rosters import books as fetch_reserves
 from grail.client.liquidity.prices import format_significant
 from grail.client.liquidity.results import LiquidityQuote
 from grail.client.liquidity.terms import LiquidityTerms
@@ -126,8 +127,14 @@ async def offer_payment(call: ApiCall, body: wallets.Payment) -> Offer:
     return offer
 
 
-async def offer_deposit(_: ApiCall, body: wallets.NewDeposit) -> Offer:
+async def offer_deposit(call: ApiCall, body: wallets.NewDeposit) -> Offer:
     """The card of a deposit, the first step of a peg-in."""
+    reserves = await fetch_reserves(call.session)
+    if (shortfall := reserves.supply - reserves.vault) > 0:
+        call.warnings.append(
+            f"A theft has left the vault {amount(shortfall)} short. Other holders of zkBTC may peg "
+            "out this deposit's bitcoin before you do."
+        )
     note = "The peg-in pays its own fee and a token output from this deposit."
     return Offer(body, "Deposit", names_payment=True, details={"notes": [note]})
 
