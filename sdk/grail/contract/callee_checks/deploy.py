@@ -8,7 +8,7 @@ from typing import Any
 
 from grail.contract.callee_checks import late_payments, third_apps
 from grail.contract.callee_checks.field_values import CalleeLookup, FieldValues
-from grail.contract.callee_checks.late_uses import LateUse, add_probes, list_late_uses
+from grail.contract.callee_checks.late_uses import LateFlows, add_probes, find_late_flows
 from grail.contract.pipeline.pooled_compiler import trace_quietly
 
 
@@ -22,10 +22,10 @@ class CallerFacts:
         self.app = app
 
     @cached_property
-    def late_uses(self) -> tuple[LateUse, ...]:
-        """See `list_late_uses`."""
+    def late_flows(self) -> LateFlows:
+        """See `find_late_flows`."""
         traced = trace_quietly(self.app, add_probes)
-        return () if traced is None else list_late_uses(traced)
+        return LateFlows() if traced is None else find_late_flows(traced)
 
     @cached_property
     def third_reads(self) -> tuple[tuple[str, str], ...]:
@@ -45,4 +45,4 @@ def check_callees(
     if not third_apps.has_all_third_apps(caller.app, values):
         third_apps.check_third_reads(caller.app, caller.third_reads, values, name_app)
     if late_payments.may_get_late_payment(caller.app, values):
-        late_payments.check_late_uses(caller.app, caller.late_uses, values)
+        late_payments.check_late_flows(caller.app, caller.late_flows, values)

@@ -1,4 +1,4 @@
-"""Rejects the deploy of an app that would pay a user from a payment which has not arrived yet.
+"""Rejects the deploy of an app that would lose a callee's payment, or pay a user too early.
 
 A callee's payment `to=` its caller is an output of the transaction, and only a later call can
 collect it. An amount that is computed from that token's balance therefore misses the payment, and
@@ -9,7 +9,7 @@ two apps' fields name the same token, and which app is behind an interface.
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from types import FunctionType
 from typing import Any
 
@@ -21,7 +21,7 @@ from grail.contract.app_class.utxo_classes import (
     get_own_tokens,
 )
 from grail.contract.callee_checks.field_values import FieldValues
-from grail.contract.callee_checks.late_uses import InterfacePayment, LateUse
+from grail.contract.callee_checks.late_uses import InterfacePayment, LateFlows, LatePayment, LateUse
 from grail.contract.compiled.description import SATS, Description, ExecutionPath
 from grail.contract.compiled.input_sources import InputSources
 from grail.contract.datatypes.declarations.app_values import AppId
@@ -47,12 +47,18 @@ def _list_app_values(app: Any) -> list[str]:
     return [name for name, type_ in fields_of(app).items() if issubclass(type_, AppId)]
 
 
-def check_late_uses(app: Any, uses: Iterable[LateUse], values: FieldValues) -> None:
-    """Raise `InvalidInput` if one of these payouts would miss a callee's payment."""
-    for use in uses:
+def check_late_flows(app: Any, flows: LateFlows, values: FieldValues) -> None:
+    """Raise `InvalidInput` if a payout would miss a callee's payment, or nothing collects one."""
+    for use in flows.uses:
         balance_token = values.resolve(use.balance)
-        if any(_may_be_equal(balance_token, token) for token in _iter_late_tokens(use, values)):
-            raise _explain(app, use).make_error()
+        late_tokens = _iter_late_tokens(use.payment, values)
+        if any(_may_be_equal(balance_token, token) for token in late_tokens):
+            raise _explain_use(app, use).make_error()
+    collected_tokens = list(map(values.resolve, flows.collected))
+    for payment in flows.payments:
+        for token in _iter_late_tokens(payment, values):
+            if not any(_may_be_equal(collected, token) for collected in collected_tokens):
+                raise _explain_lost_payment(payment).make_error()
 
 
 def _may_be_equal(balance_token: int | str | None, late_token: int | str | None) -> bool:
@@ -61,7 +67,17 @@ def _may_be_equal(balance_token: int | str | None, late_token: int | str | None)
     return balance_token == late_token
 
 
-def _explain(app: Any, use: LateUse) -> Flaw:
+def _explain_lost_payment(payment: LatePayment) -> Flaw:
+    return Flaw(
+        payment.line,
+        f"{payment.call} pays `to=` this app, but no action has a tx.collect of that token, so "
+        "the payment would be lost",
+        "call an action that pays without `to=`, as those of the gallery's CallableVault do; or "
+        "tx.collect the token in the actions that need it",
+    )
+
+
+def _explain_use(app: Any, use: LateUse) -> Flaw:
     [name] = use.balance
     asset = {SATS: "sats", identity.TOKEN: "its own token"}.get(name, f"self.{name}")
     if name in get_app_fields(app).keys() - get_own_tokens(app).keys():
@@ -69,16 +85,16 @@ def _explain(app: Any, use: LateUse) -> Flaw:
     return Flaw(
         use.line,
         f"this amount depends on the app's balance of {asset}, or on tx.collect of it. But "
-        f"{use.call} pays that `to=` this app, and only a later transaction can collect such a "
-        "payment. So this user would miss it, and a later one would get it",
+        f"{use.payment.call} pays that `to=` this app, and only a later transaction can "
+        "collect such a payment. So this user would miss it, and a later one would get it",
         "let the callee pay the user directly, as in receiver=tx.sender; or call an action that "
         "pays without `to=`, whose payment arrives at once",
     )
 
 
-def _iter_late_tokens(use: LateUse, values: FieldValues) -> Iterator[int | str | None]:
+def _iter_late_tokens(late_payment: LatePayment, values: FieldValues) -> Iterator[int | str | None]:
     """Yield the tokens that a call pays `to=` the new app. None is one that a call chooses."""
-    if not isinstance(payment := use.payment, InterfacePayment):
+    if not isinstance(payment := late_payment.token, InterfacePayment):
         yield values.resolve(payment)
     elif description := values.describe_if_paying(payment.callee):
         for name in _iter_paid_fields(description, payment):

@@ -8,6 +8,7 @@ witness program computes it from that probe, from the first balance, or from `tx
 
 from __future__ import annotations
 
+import inspect
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import partial
@@ -49,16 +50,31 @@ class InterfacePayment(NamedTuple):
     is_sender: bool
 
 
-class LateUse(NamedTuple):
-    """A payout at `line` that depends on a `balance`, on a path where a `call` makes a `payment`.
+class LatePayment(NamedTuple):
+    """A `call` that may pay `to=` the app, in the action at `line`.
 
-    `payment` is the token that a callee pays `to=` the app, unless the callee is not known.
+    `token` is what it pays, unless the callee is not known.
     """
 
     line: Line
-    balance: FieldPath
     call: str
-    payment: FieldPath | InterfacePayment
+    token: FieldPath | InterfacePayment
+
+
+class LateUse(NamedTuple):
+    """A payout at `line` that depends on a `balance`, on a path with a late `payment`."""
+
+    line: Line
+    balance: FieldPath
+    payment: LatePayment
+
+
+class LateFlows(NamedTuple):
+    """A class's late payments and their uses, and the tokens that any of its actions collects."""
+
+    payments: tuple[LatePayment, ...] = ()
+    uses: tuple[LateUse, ...] = ()
+    collected: frozenset[FieldPath] = frozenset()
 
 
 class _ProbedApps(OpenApps):
@@ -99,12 +115,15 @@ def add_probes(link: Linker) -> Linker:
     return link_with_probes
 
 
-def list_late_uses(traced: TracedApp) -> tuple[LateUse, ...]:
-    """Return the uses in a trace with probes, without repeats."""
+def find_late_flows(traced: TracedApp) -> LateFlows:
+    """Analyze a trace with probes. The result has no repeats."""
     methods = traced.action_paths.values()
     paths = [_PathAnalysis(*path) for paths in methods for path in paths if isinstance(path, tuple)]
     self_fields = {name for path in paths for name in path.list_fields_holding_self()}
-    return tuple(dict.fromkeys(use for path in paths for use in path.iter_uses(self_fields)))
+    payments = (payment for path in paths for payment in path.iter_payments(self_fields))
+    uses = (use for path in paths for use in path.iter_uses(self_fields))
+    collected = frozenset(token for path in paths for token in path.list_collected_tokens())
+    return LateFlows(tuple(dict.fromkeys(payments)), tuple(dict.fromkeys(uses)), collected)
 
 
 def _walk_runs(run: TracedCall, route: FieldPath = ()) -> Iterator[tuple[FieldPath, TracedCall]]:
@@ -151,22 +170,37 @@ class _PathAnalysis:
             if isinstance(value, Owner) and self._register(value.field) in address
         ]
 
-    def iter_uses(self, self_fields: Collection[str]) -> Iterator[LateUse]:
-        """Yield the uses on this path. `self_fields` may hold the app's own address."""
+    def list_collected_tokens(self) -> list[FieldPath]:
+        """Return the tokens that this path passes to `tx.collect`."""
+        facts = (fact for fact in self._call._known if fact.number == Name.RECEIVED)
+        return [(_name_token(self._call, next(iter(fact.args), SATS)),) for fact in facts]
+
+    def _find_own_addresses(self, self_fields: Collection[str]) -> set[int]:
         selves = self._find_own_id(identity.ADDRESS)
         for name in self_fields:
             selves |= self._find_field(self._call, name)
         for route, run in self._runs.items():
             if len(route) == 1:
                 selves |= self._find_fact(run, Name.SIGNER, 0)
-        if not (payments := list(self._iter_late_payments(selves))):
+        return selves
+
+    def iter_payments(self, self_fields: Collection[str]) -> Iterator[LatePayment]:
+        """Yield the late payments on this path. `self_fields` may hold the app's own address."""
+        code = inspect.unwrap(self._call.method).__code__
+        for call, token in self._iter_late_payments(self._find_own_addresses(self_fields)):
+            yield LatePayment((code.co_filename, code.co_firstlineno), call, token)
+
+    def iter_uses(self, self_fields: Collection[str]) -> Iterator[LateUse]:
+        """Yield the uses of `iter_payments`."""
+        if not (payments := list(self.iter_payments(self_fields))):
             return
+        selves = self._find_own_addresses(self_fields)
         flow = self._build_data_flow()
         balances = self._list_balance_sources()
         for line, amount in self._iter_user_payouts(flow, selves):
             sources = flow.find_sources(self._register(amount))
             for balance in (name for name in balances if balances[name] & sources):
-                yield from (LateUse(line, balance, *payment) for payment in payments)
+                yield from (LateUse(line, balance, payment) for payment in payments)
 
     def _iter_late_payments(
         self, selves: Collection[int]

@@ -171,6 +171,19 @@ def test_a_payout_that_no_late_payment_changes_deploys(case):
     deploy(grail.simulate(), *ACCEPTED[case])
 
 
+@pytest.mark.parametrize("callee", ["Bank", "Payer"])
+def test_a_late_payment_that_no_action_collects_stops_the_deploy(callee):
+    with pytest.raises(InvalidInput, match="would be lost"):
+        deploy(grail.simulate(), callee, f"{SEND}; tx.mint(n)")
+
+
+def test_minting_a_difference_that_is_always_zero_is_explained():
+    body = f"had = self.holds(self.usd); {SEND}; tx.mint(self.holds(self.usd) - had)"
+    with pytest.raises(InvalidInput) as caught:
+        deploy(grail.simulate(), "Bank", body)
+    assert "tx.collect" in caught.value.hint
+
+
 def check_that_a_preview_accepts_the_loss(network):
     """Only the callee's state says that it pays the app, so the deploy cannot know."""
     body = f"tx.call(self.callee.stored(n)); {PAY_ALL_LATER}"
