@@ -39,6 +39,7 @@ from grail.verification.smt import solver
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
 from grail.verification.steps import SymbolicStep, list_invariant_paths, translate_invariant
+from grail.verification.values import SymbolicId
 
 MAX_QUERIES = 150
 """The budget of solver queries for one invariant, with an effort of 1."""
@@ -121,7 +122,9 @@ def _restrict_to_real_callees(chain: AuditChain, tx: TermCall) -> None:
             _restrict_to_known_ids(chain, type_, row)
         for token, gain in zip(call.tokens, call.reply.gains, strict=True):
             require_fact(t.at_most(gain, t.integer(MAX_SATS if token is SATS else MAX_UNITS)))
-            if token is not SATS and token.term.op != "int":  # the audit counts only these
+            if (
+                isinstance(token, SymbolicId) and token.term.op != "int"
+            ):  # the audit counts only these
                 is_known = (t.equal(token.term, t.integer(known)) for known in chain.tokens)
                 require_fact(t.or_(*is_known))
 

@@ -125,9 +125,9 @@ def _flatten_tables(model: Model, state: AuditState) -> dict[str | int, dict[Row
     for coin in state.coins:
         tables[coin.kind][model.chain.get_serial(coin),] = 1, *_flatten_coin(model, coin)
     tables[GOT] = {(int(owner),): (1, *got) for owner, got in state.net_flows.items()}
-    for key, amount in zip(model.token_keys, state.main_utxo.holds, strict=True):
-        if isinstance(key, Term):
-            tables[OTHER_BALANCES][key.data,] = 1, amount
+    for token, amount in zip(model.token_keys, state.main_utxo.holds, strict=True):
+        if isinstance(token, Term):
+            tables[OTHER_BALANCES][token.data,] = 1, amount
     return tables
 
 

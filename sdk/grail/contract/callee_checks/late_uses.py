@@ -251,7 +251,7 @@ class _PathAnalysis:
 
     def _list_balance_sources(self) -> dict[FieldPath, set[int]]:
         call = self._call
-        balances = {}
+        balances: dict[FieldPath, set[int]] = {}
         for ref, probes in cast(_ProbedApps, call.others).probes.items():
             name, refs = (Name.SATS, ()) if ref is SATS else (Name.UNITS, (ref,))
             registers = set(map(self._register, probes))

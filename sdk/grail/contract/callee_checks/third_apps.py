@@ -7,15 +7,14 @@ from typing import Any, cast
 
 from grail.contract.app_class.other_apps.third_apps import ThirdAppField, list_third_app_fields
 from grail.contract.callee_checks.field_values import FieldValues
-from grail.contract.execution.traced.other_apps import OtherApps
 from grail.contract.pipeline.traced_app import TracedApp
 from grail.errors import InvalidInput
 
 
 def list_third_reads(traced: TracedApp) -> tuple[tuple[str, str], ...]:
     """Return each app field whose view an action reads, with the field that this view reads."""
-    runs = (run for runs in traced.runs.values() for run in runs if run.others)
-    reads = [read for run in runs for read in cast(OtherApps, run.others).third_reads]
+    runs = (run for runs in traced.runs.values() for run in runs)
+    reads = [read for run in runs if run.others for read in run.others.third_reads]
     views = (
         path[0] for paths in traced.view_paths.values() for path in paths if type(path) is tuple
     )
@@ -25,7 +24,7 @@ def list_third_reads(traced: TracedApp) -> tuple[tuple[str, str], ...]:
 
 def _is_named(third: ThirdAppField, values: FieldValues) -> bool:
     token = values.resolve((third.callee, third.name))
-    return token is None or token in (values.fields[name] for name in third.own_fields)
+    return token is None or any(token == values.fields[name] for name in third.own_fields)
 
 
 def has_all_third_apps(app: Any, values: FieldValues) -> bool:

@@ -46,8 +46,8 @@ def review_class(
 
 def _find_rounded_results(runs: pitfalls.Runs) -> Iterator[Flaw]:
     """A callee's circuit rounds its result down, but its caller's gets the unused quotient."""
-    for call in (call for calls in runs.values() for call in calls if call.others):
-        for line, method in call.others.rounded_results:
+    for apps in (call.others for calls in runs.values() for call in calls if call.others):
+        for line, method in apps.rounded_results:
             yield Flaw(
                 line,
                 f"this rounds up a quotient that {method} returns rounded down, so it may charge "

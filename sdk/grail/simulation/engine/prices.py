@@ -42,11 +42,14 @@ def find_forwarded(app: Deployed, method: Method) -> Mapping[str, Sequence[Calle
     if not app.plain.layout.code.uses("call"):  # its app fields are minters, or only read
         return {}
     version = app.as_deployed.summary.code
-    return _trace_forwarded_prices(app.plain.rules.app, version).get(method.name, {})
+    app_class: Any = app.plain.rules.app
+    return _trace_forwarded_prices(app_class, version).get(method.name, {})
 
 
 @lru_cache(maxsize=64)
-def _trace_forwarded_prices(app: Any, _version: object) -> dict[str, Any]:
+def _trace_forwarded_prices(
+    app: Any, _version: object
+) -> dict[str, dict[str, list[CalleeParameter]]]:
     # These load the tracer, which most simulations need only at a deploy.
     from grail.contract.pipeline.callees import describe_sketch
     from grail.contract.pipeline.pooled_compiler import trace_quietly

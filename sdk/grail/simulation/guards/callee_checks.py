@@ -40,7 +40,8 @@ def check_deploy(world: World, app: Deployed, fields: Mapping[str, int]) -> None
         values = dict(zip(state.app.plain.main_kind.names, state.pool.fields, strict=True))
         return DeployedCallee(values, partial(_describe_if_paying, state.app))
 
-    caller = _get_caller_facts(app.plain.rules.app, app.as_deployed.summary.code)
+    app_class: Any = app.plain.rules.app
+    caller = _get_caller_facts(app_class, app.as_deployed.summary.code)
     check_callees(caller, fields, find_callee, world.shown)
 
 
