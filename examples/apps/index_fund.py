@@ -49,7 +49,7 @@ class IndexFund(grail.PooledApp):
     def sell(self, tx: Call, shares: Shares, min_out: Dollars) -> None:
         """Sell the tokens of these shares, for at least so many dollars in all."""
         for token, units, exchange in zip(self.tokens, self.units, self.exchanges, strict=True):
-            tx.swap(exchange, token, shares * units, get=self.usd, min_out=0)
+            tx.swap(exchange, token, shares * units, get=self.usd, min_out=1)
         tx.require(self.holds(self.usd) >= min_out, "too few dollars")
         tx.leave(self.usd, 0)
         self.redeem(tx, shares)  # pays out what an exchange has not taken

@@ -174,13 +174,27 @@ class MultipartDeploy:
         adapters = DeployTerms.from_record(parts.record).adapters
         return replace(self, terms=replace(self.terms, adapters=adapters))
 
+    def _with_new_adapters(self, record: MultipartRecord) -> MultipartDeploy:
+        """Drop the parts whose adapters others have deployed since, unless one was attempted."""
+        session, terms = self.wallet.session, self.terms
+        first_unsent = max((attempt.index + 1 for attempt in record.attempts), default=0)
+        adapters = {adapter.exchange: adapter for adapter in terms.adapters}
+        for adapter in terms.missing_adapters[max(first_unsent - terms.first_adapter_index, 0) :]:
+            token = session.ledger.token(int(adapter.exchange))
+            if token and (
+                found := known_adapters.find_adapter(session, token.contract, [adapter.vk])
+            ):
+                adapters[adapter.exchange] = replace(adapter, identity=found.identity)
+        return replace(self, terms=replace(terms, adapters=tuple(adapters.values())))
+
     def _begin_parts(self, parts: PartSender) -> MultipartDeploy:
         """Store the call, and return it with the parts that its record has."""
         if parts.record is not None and self.terms.token_fields and self._is_origin_lost(parts):
             parts.discard()
         call = self._with_stored_parts(parts)
         if parts.record is not None:
-            parts.update(arguments=codec.encode(call.terms.fields()))
+            call = call._with_new_adapters(parts.record)  # noqa: SLF001 -- the same class
+            parts.update(arguments=codec.encode(call.terms.fields()), total=call._last_index + 1)  # noqa: SLF001
         elif self._last_index:
             what = _format_call_name(self.handle.description)
             parts.begin(KIND, what, codec.encode(self.terms.fields()), self._last_index + 1)

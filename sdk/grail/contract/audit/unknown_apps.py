@@ -6,6 +6,8 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
+from grail.contract.app_class.swaps import GIVES_LESS, TRADE_SIGNATURE
+from grail.contract.audit.named_values import ZOE
 from grail.contract.audit.steps import ScriptedReply
 from grail.contract.datatypes.values import MAX_AMOUNT, Condition
 from grail.contract.execution.plain.around import (
@@ -46,6 +48,11 @@ class WorstCaseApps(NamedTuple):
 
 
 def _make_reply(result: int, request: InterfaceRequest) -> InterfaceReply:
+    # Zoe looks for gains at the app's cost. An exchange that gave her more units than it took would
+    # pay those itself, so she trades at one for one or worse.
+    is_generous = request.signature.text == TRADE_SIGNATURE and sum(request.least.values()) > 0
+    if is_generous and get_plain_call().sender_number == ZOE:
+        raise Refusal(GIVES_LESS)
     types = request.signature.results
     return InterfaceReply(
         [min(result, 1) if t is Condition else result for t in types], request.least

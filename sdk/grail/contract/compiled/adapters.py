@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from grail.contract.app_class.swaps import EXCHANGE_FIELD
 from grail.contract.compiled.description import Description, ExecutionPath
+from grail.contract.datatypes.abi.scalars import TOKEN
 
 
 def looks_like_adapter(app: Description) -> bool:
-    """Whether an app has an adapter's name, field and action, and pays only its sender.
+    """Whether an app has an adapter's name, field and action, and can keep or divert no token.
 
     Anybody can deploy such an app, so this decides only how it is shown.
     """
@@ -18,7 +19,9 @@ def looks_like_adapter(app: Description) -> bool:
         and app.name == f"{app.apps[EXCHANGE_FIELD]}Adapter"
         and {method.name for method in actions} == {"deploy", "trade"}
         and len(app.coins) == 1
+        and [type_ for type_ in app.main_utxo.types if type_.kind == TOKEN.kind] == [TOKEN]
         and not any(path.payments for path in paths)
+        and all(request.route for path in paths for request in path.links.requests)
     )
 
 

@@ -27,6 +27,7 @@ from grail.simulation.engine.private_calls import classify_plain_call, vary_secr
 from grail.simulation.engine.world import SATS_NUMBER, AppState, Deployed, Order, World
 from grail.simulation.guards import callee_checks
 from grail.simulation.guards.call_losses import measure_call_loss
+from grail.simulation.guards.payees import iter_payment_risks
 from grail.simulation.guards.used_addresses import is_address_used
 from grail.simulation.reading.views import Views
 from grail.types import OutPoint, Txid
@@ -36,7 +37,11 @@ _PLACEHOLDER_OUTPOINT = OutPoint(Txid(bytes(32)), 0)
 
 def warn_of_large_trade(plan: Plan, slippage: int = 0) -> None:
     """Warn of a large trade. This costs a run, so payments below 1 % of a reserve skip it."""
-    for units, reserve in zip(plan.gets, plan.tx.main_utxo_after.holds):  # noqa: B905 -- faster
+    reserves = plan.tx.main_utxo_after.holds
+    if len(plan.gets) > len(plan.state.tokens):  # no field names these tokens: they only pass
+        extra_count = len(plan.gets) - len(plan.state.tokens)
+        reserves = *reserves[: len(plan.state.tokens) - 1], *[0] * extra_count, reserves[-1]
+    for units, reserve in zip(plan.gets, reserves):  # noqa: B905 -- faster
         if units < 0 and -100 * units > reserve:
             if message := measure_call_loss(plan).format_warning(slippage):
                 plan.balances()  # an error comes before a warning
@@ -107,6 +112,7 @@ def iter_risks(
     """Yield the risks of a call, which a preview accepts."""
     yield from _iter_leaks(plan, user_values, other_steps)
     yield from callee_checks.iter_call_risks(plan)
+    yield from iter_payment_risks(plan)
 
 
 def _iter_leaks(

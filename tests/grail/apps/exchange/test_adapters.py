@@ -160,6 +160,24 @@ def test_an_adapter_is_not_reused_by_its_name(net):
         net.verify_app(dishonest, Buyer)
 
 
+def test_an_app_that_could_keep_a_token_is_not_shown_as_an_adapter(net):
+    class ShopAdapter(grail.PooledApp, grail.Exchange, any_token=True):
+        exchange: Shop
+        gold: Token
+
+        @action
+        def trade(self, tx: Call, give: Token, amount: U64, get: Token) -> None:
+            tx.pay_in(give, amount)
+            tx.call(self.exchange.sell(give, amount))
+            tx.pay_out(get, amount // 2)
+
+    alice = open_shops(net)
+    buyer = alice.deploy(make_buyer(alice.deploy(ShopAdapter(exchange="SHOP", gold="GOLD"))))
+    alice.use(buyer.buy(100))
+    assert buyer.state.exchange != net.app("SHOP")
+    assert net.app("SHOP").history()[-1].sender != buyer
+
+
 def test_the_oldest_of_two_adapters_counts(net):
     alice = open_shops(net)
     first, *_ = [alice.deploy(make_adapter_class(Shop)(exchange="SHOP")) for _ in range(3)]
@@ -196,7 +214,7 @@ def interrupt_after_one_adapter():
 
 @pytest.mark.parametrize(
     ("app", "finish", "parts"),
-    [(Basket, "retry", 3), (Basket, "repeat", 3), (TokenBasket, "repeat", 5)],
+    [(Basket, "retry", 3), (Basket, "adapt", 3), (TokenBasket, "repeat", 5)],
 )
 def test_an_interrupted_deploy_pays_for_each_adapter_once(net, app, finish, parts):
     alice = open_shops(net)
@@ -205,10 +223,12 @@ def test_an_interrupted_deploy_pays_for_each_adapter_once(net, app, finish, part
     with interrupt_after_one_adapter(), pytest.raises(Unavailable) as error:
         alice.deploy(basket, name="BASKET")
     assert error.value.details["unsent_units"] == "2"
-    if finish == "retry":
-        alice.retry()
-    else:
+    if finish == "adapt":  # somebody else is faster
+        net.wallet("bob").adapt("OILSHOP")
+    if finish == "repeat":
         alice.deploy(basket, name="BASKET")
+    else:
+        alice.retry()
     assert (net.height - height, count_adapters(net)) == (parts, 2)
     assert not alice.retry()
     alice.use(net.app("BASKET").buy(100))

@@ -74,6 +74,27 @@ def test_an_adapter_rejects_a_trade_that_would_leave_it_sats(either):
         alice.use(buyer.buy(7))
 
 
+class PaysItsLastSender(Shop):
+    last: grail.Owner = grail.NOBODY
+
+    def _trade(self, tx, give, amount, get):
+        super()._trade(tx, give, amount, get)
+        if amount == 7:
+            tx.pay_out(get, 900, to=self.last)
+        self.last = tx.sender
+
+
+def test_a_payment_to_an_adapter_needs_a_preview(either):
+    alice = either.wallet("alice")
+    buyer = deploy_buyer(alice, open_shop(alice, shop=PaysItsLastSender))
+    alice.use(buyer.buy(8))
+    with pytest.raises(InvalidInput, match="900 GOLD") as error:
+        alice.use(buyer.buy(7))
+    assert error.value.error_code == "funds_at_risk"
+    with pytest.warns(UserWarning, match="900 GOLD"):
+        assert alice.use(buyer.preview(alice, buyer.buy(7))).returned == 7
+
+
 def test_errors_name_the_exchange_and_its_tokens(either):
     alice = either.wallet("alice")
     buyer = deploy_buyer(alice, open_shop(alice, "OIL"))  # an action can switch it
@@ -186,6 +207,55 @@ def test_each_form_of_trades_gives_its_quote_in_both_directions(sim):
             with sim.undo():
                 expected = alice.swap([exchange], give, 1_000, get=get).gets[get]
             assert alice.use(router.route(exchange, give, 1_000, get)).gets[get] == expected
+
+
+def test_a_large_loss_in_tokens_without_fields_gets_a_warning(sim):
+    alice = sim.wallet("alice")
+    pool = alice.deploy(grail.Pool(asset_a="GOLD", asset_b="USD", fee=30), a=DEPTH, b=DEPTH)
+    call = alice.deploy(Router).route(alice.adapt(pool), "USD", DEPTH, "GOLD")
+    with pytest.warns(UserWarning, match="price impact"):
+        alice.use(call)
+
+
+@pytest.mark.nightly
+def test_the_audit_does_not_blame_an_app_for_a_generous_exchange():
+    class Zap(grail.PooledApp):
+        usd: Token
+        gold: Token
+        exchange: grail.Exchange
+
+        @action
+        def enter(self, tx: Call, amount: U64, min_out: U64):
+            tx.pay_in(self.gold, amount)
+            tx.mint(tx.swap(self.exchange, self.gold, amount, get=self.usd, min_out=min_out))
+            tx.leave(self.gold, 0)
+
+        @action
+        def leave(self, tx: Call, shares: U64):
+            tx.burn(shares)
+            tx.pay_out(self.usd, shares)
+
+    assert Zap.audit(quick=True, progress=False)
+
+
+def test_an_app_burns_what_it_has_bought_back_without_a_warning(sim):
+    class Buyback(grail.PooledApp):
+        usd: Token
+
+        def start(self, tx: Call):
+            tx.pay_in(self.usd, 100)
+            tx.mint(2 * DEPTH)
+
+        @action
+        def buy_back(self, tx: Call, exchange: grail.Exchange):
+            bought = tx.swap(exchange, self.usd, 100, get=self.token, min_out=1)
+            tx.pay_out(self.token, bought)
+            tx.burn(bought)
+
+    alice = sim.wallet("alice")
+    app = alice.deploy(Buyback(usd="USD"), name="GOV")
+    assert not alice.use(app.buy_back(alice.adapt(open_shop(alice, "GOV")))).gets
+    assert app.state.shares == 2 * DEPTH - 100
 
 
 def test_a_read_of_the_same_exchange_suggests_tx_call(sim):

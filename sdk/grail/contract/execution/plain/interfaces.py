@@ -83,7 +83,7 @@ def invoke_interface_action(tx: PlainCall, pending: Invoking, pay: object, get: 
     for key, bound in zip(keys, bounds, strict=True):
         min_amounts[key] = int(numbers.to_u64(bound.amount)) * (-1 if bound.is_maximum else 1)
     request = InterfaceRequest(signature, list(arguments.values()), min_amounts)
-    reply = _execute_request(tx, pending, request)
+    reply = _execute_request(tx, pending, request, call_text)
     tx.interface_calls = [*tx.interface_calls, InterfaceCall(pending.app.number, request, reply)]
     for token, units in reply.gets.items():
         if units and token not in min_amounts:
@@ -100,7 +100,9 @@ def invoke_interface_action(tx: PlainCall, pending: Invoking, pay: object, get: 
     return signature.result([tx.types[type_].read(number) for type_, number in pairs])
 
 
-def _execute_request(tx: PlainCall, pending: Invoking, request: InterfaceRequest) -> InterfaceReply:
+def _execute_request(
+    tx: PlainCall, pending: Invoking, request: InterfaceRequest, label: str
+) -> InterfaceReply:
     callee_token = pending.app.number
     callers = (*_callers.get(), tx.own[0])
     name = tx.types[Token].read(callee_token)
@@ -108,7 +110,7 @@ def _execute_request(tx: PlainCall, pending: Invoking, request: InterfaceRequest
         raise Refusal(rules.REENTRY.format(name))
     callee = tx.around.resolver.find(callee_token) if tx.around and tx.around.resolver else None
     if callee is None:
-        raise Refusal(rules.NO_APP.format(pending.written))
+        raise Refusal(rules.NO_APP.format(label))
     if not isinstance(callee, ResolvedApp):
         return callee(request)
     signature = callee.app.layout.offers.get(pending.name)
