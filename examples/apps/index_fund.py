@@ -5,12 +5,12 @@ valued at a price that somebody could move, and each investor sets the limits of
 A bad exchange can cost only the investor who trades on it: `redeem` needs no exchange.
 """
 
-from typing import Annotated
+from typing import Annotated, Any
 
 import grail
 from grail import U64, Call, Length, Step, Token, action, invariant
-from grail.examples.apps.stable_swap import StableSwap
-from grail.examples.apps.uniswap_v2 import Pair
+from grail.examples.apps.stable_swap import StableSwap  # type: ignore[import-not-found]
+from grail.examples.apps.uniswap_v2 import Pair  # type: ignore[import-not-found]
 
 SIZE = 3
 
@@ -23,8 +23,8 @@ class IndexFund(grail.PooledApp):
 
     usd: Token
     tokens: list[Token] = [...] * SIZE
-    units: list[U64] = [...] * SIZE
-    exchanges: list[grail.Exchange] = [...] * SIZE
+    units: list[U64] = [...] * SIZE  # type: ignore[list-item]
+    exchanges: list[grail.Exchange] = [...] * SIZE  # type: ignore[list-item]
 
     def start(self, tx: Call) -> None:
         """Reject a token that is no part of a share."""
@@ -86,7 +86,7 @@ def main(net: grail.Connection) -> IndexFund:
     alice.transfer(usd, 10**7, to=bob)
     pair = Pair(token0=gold, token1=usd, keeper=alice)
     pool = grail.Pool(asset_a=oil, asset_b=usd, fee=30)
-    exchanges = [
+    exchanges: list[Any] = [
         alice.deploy(pair, amount0=10**9, amount1=4 * 10**9, name="PAIR"),
         alice.deploy(pool, a=10**9, b=2 * 10**9, name="POOL"),
         alice.deploy(StableSwap(token0=usdt, token1=usd), amount=10**9, name="STABLE"),

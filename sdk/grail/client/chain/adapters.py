@@ -146,4 +146,4 @@ async def plan_adapter(session: Session, adapter: Deployment) -> AdapterTerms:
     if (existing := known_adapters.find_adapter(session, exchange, [vk])) is not None:
         await stored_apps.ensure_apps_stored(session, [existing])
         known_adapters.give_name(session, exchange, existing)
-    return AdapterTerms(str(exchange.token.fe), vk, existing and existing.identity)
+    return AdapterTerms(str(exchange.token.fe), vk, None if existing is None else existing.identity)

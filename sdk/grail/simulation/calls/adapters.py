@@ -40,7 +40,8 @@ def build_adapter(world: World, exchange: AppState) -> PooledApp:
     trial = Deployed(adapter_class, make_random_contract(), world.directory)
     # A notebook may have edited the exchange's class since its deploy.
     check_app_fields(world, trial, {EXCHANGE_FIELD: exchange.share_token})
-    return adapter_class(**{EXCHANGE_FIELD: world.directory.tokens[exchange.share_token]})
+    fields: dict[str, Any] = {EXCHANGE_FIELD: world.directory.tokens[exchange.share_token]}
+    return adapter_class(**fields)
 
 
 class DeployAdapters:

@@ -78,7 +78,7 @@ def make_rejection_error(world: World, rejection: Refusal) -> Unsatisfied:
         run = rejection.call
         while run is not None and not is_adapter_class(run.inputs[0].layout.app):
             run = run.inner[-1][1] if run.inner else None
-        if run is not None:
+        if run is not None and run.around is not None:
             exchange = get_exchange_state(world, run.around.apps[EXCHANGE_FIELD].around.token)
             tokens = name_traded_tokens(world, exchange).values()
             add_traded_tokens(error, world.app_name(exchange.app), [*tokens])

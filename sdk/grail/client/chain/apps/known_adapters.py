@@ -132,5 +132,5 @@ def find_adapted_exchange(session: Session, app: Contract) -> Contract | None:
             for main_utxo in session.ledger.holders(app.nft, 0):
                 fields = AppOnChain(description, app, session.context(), main_utxo, {}).pool_fields
                 token = session.ledger.token(fields[get_exchange_index(description)])
-                return token and token.contract
+                return None if token is None else token.contract
     return None
