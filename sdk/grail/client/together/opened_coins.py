@@ -13,9 +13,11 @@ from typing import NamedTuple
 
 from grail.client.app_coins import CoinView, Positions
 from grail.client.arguments.app_arguments import CoinHandle
+from grail.client.arguments.list_arguments import expand_signed_groups
 from grail.client.guards.trade_limits import Quoted, stale
 from grail.client.together.linked import Linked, Source, get_formula
-from grail.contract.compiled.description import Description
+from grail.contract.compiled.description import Description, Method
+from grail.contract.datatypes.abi.composites import ForeignCoinType, GuardedCoinsType
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract
 
@@ -72,29 +74,30 @@ class OpenedCoins:
             for view, (coin, origin) in zip(views, origins, strict=True)
         )
 
-    def link(self, coins: Sequence[CoinId], user_values: Iterable[object]) -> CoinLinks:
+    def link(self, coins: Sequence[CoinId], user_values: Sequence[object]) -> CoinLinks:
         """Return the origins of those of a new step's coins that earlier steps open.
 
-        `user_values` are the step's arguments. Call `check_unambiguous` unless it is a repeat.
+        `user_values` has each coin as the user passed it. Call `check_unambiguous` unless the step
+        is a repeat.
         """
-        stated = self._find_stated_origins(user_values)
         return {
-            index: stated.get(coin) or min(self._origins[coin], key=str)
-            for index, coin in enumerate(coins)
+            index: self._find_stated_origin(coin, value) or min(self._origins[coin], key=str)
+            for index, (coin, value) in enumerate(_pair_with_values(coins, user_values))
             if self._origins.get(coin)
         }
 
     def check_unambiguous(
         self,
         coins: Sequence[CoinId],
-        user_values: Iterable[object],
+        user_values: Sequence[object],
         exists: Callable[[CoinId], bool],
     ) -> None:
         """Raise `InvalidInput` if a number may stand for a new coin, and also for another one."""
-        stated = self._find_stated_origins(user_values)
-        for coin in coins:
+        for coin, value in _pair_with_values(coins, user_values):
             origins = self._origins.get(coin)
-            if origins and coin not in stated and (len(origins) > 1 or exists(coin)):
+            if not origins or self._find_stated_origin(coin, value):
+                continue
+            if len(origins) > 1 or exists(coin):
                 step = min(origin.step for origin in origins)
                 raise InvalidInput(
                     f"the coin number {coin.serial} is ambiguous: step {step + 1} was to open a "
@@ -103,21 +106,33 @@ class OpenedCoins:
                     "without int(); for the other coin, begin the block again",
                 )
 
-    def _find_stated_origins(self, user_values: Iterable[object]) -> dict[CoinId, Source]:
-        """Return the coins that are passed as this block's views, or as their linked serials."""
-        stated: dict[CoinId, Source] = {}
-        for value in user_values:
-            if isinstance(value, list | tuple):
-                stated |= self._find_stated_origins(value)
-                continue
-            serial = value.fields.get("serial") if isinstance(value, CoinView) else value
-            if isinstance(origin := get_formula(serial, self._block), Source):
-                stated |= {
-                    coin: origin
-                    for coin, origins in self._origins.items()
-                    if origin in origins and coin.serial == serial
-                }
-        return stated
+    def _find_stated_origin(self, coin: CoinId, value: object) -> Source | None:
+        """Return the origin of a coin that is passed as this block's view, or as its serial."""
+        serial = value.fields.get("serial") if isinstance(value, CoinView) else value
+        origin = get_formula(serial, self._block)
+        return origin if isinstance(origin, Source) and origin in self._origins[coin] else None
+
+
+def _pair_with_values(
+    coins: Sequence[CoinId], user_values: Sequence[object]
+) -> Iterable[tuple[CoinId, object]]:
+    """The values are unknown for a step that is a preview, and for coins from an iterator."""
+    values = user_values if len(user_values) == len(coins) else [None] * len(coins)
+    return zip(coins, values, strict=True)
+
+
+def collect_coin_values(
+    method: Method, args: Sequence[object], kwargs: Mapping[str, object]
+) -> dict[str, list[object]]:
+    """Return what the user has passed for each guarded coin, by parameter in the method's order."""
+    positional, named = expand_signed_groups(method, args, kwargs)
+    values = {**dict(zip(method.parameters, positional, strict=False)), **named}
+    coin_values: dict[str, list[object]] = {}
+    for name, type_ in method.types.items():
+        if isinstance(type_, GuardedCoinsType | ForeignCoinType):
+            value = values.get(name)
+            coin_values[name] = list(value) if isinstance(value, list | tuple) else [value]
+    return coin_values
 
 
 def is_coin_source(source: Source) -> bool:

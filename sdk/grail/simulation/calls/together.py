@@ -42,6 +42,7 @@ from grail.client.together.opened_coins import (
     CoinId,
     CoinLinks,
     OpenedCoins,
+    collect_coin_values,
     hide_new_serials,
     identify_coin_links,
     is_coin_source,
@@ -638,7 +639,9 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         app = state.app
         self._check_app_fits(app)
         coins = list_coin_ids(self._world, state, arguments)
-        coin_links = self._opened_coins.link(coins, [*positional, *keywords.values()])
+        values_by_name = collect_coin_values(target.method, positional, keywords)
+        coin_values = [value for each in values_by_name.values() for value in each]
+        coin_links = self._opened_coins.link(coins, coin_values)
         values = {**dict(zip(target.method.parameters, positional, strict=False)), **keywords}
         # A linked amount may differ when the block runs again, so it counts by its formula.
         # The keys in older pickles lack the formulas.
@@ -662,9 +665,7 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         identities = [identity] if coin_links else [identity, old_identity]
         if repeated_step := self._find_repeated_step(app, identities, plan_step):
             return repeated_step
-        self._opened_coins.check_unambiguous(
-            coins, [*positional, *keywords.values()], partial(has_coin, self._world)
-        )
+        self._opened_coins.check_unambiguous(coins, coin_values, partial(has_coin, self._world))
         return plan_step(self._plans)
 
     def _check_step_compatible(self, step: _Step | _RepeatedStep) -> None:

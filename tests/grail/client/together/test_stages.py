@@ -229,6 +229,8 @@ def test_a_number_of_a_new_coin_and_of_another_persons_coin_is_rejected(net):
     for box in carols, int(own.serial):
         with pytest.raises(InvalidInput):
             t.use(boxes.fill(box, 700))
+    with pytest.raises(InvalidInput):  # the serial in another argument says nothing of this coin
+        t.use(boxes.fill(carols, own.serial))
     t.use(boxes.fill(own, 700))
     t.send()
     assert list_boxes(net) == [("carol", 0), ("bob", 700)]
