@@ -500,7 +500,7 @@ class StepGenerator:
             return OtherCoinRef(field, ref)
         if isinstance(type_, type) and issubclass(type_, AppId):
             token = self.random.choice(self.chain.tokens[-len(OTHER_TOKENS) :])
-            return self.chain.make_argument(type_, token)
+            return cast(Value, self.chain.make_argument(type_, token))
         if type_ is Hash:  # often a hash that the app has stored
             stored_hashes = self.index_map_numbers(state).get(Hash, ())
             return name_hash(self.random.choice((*HASHES, *stored_hashes, *stored_hashes)))
