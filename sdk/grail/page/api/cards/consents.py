@@ -13,6 +13,7 @@ from grail.draft.assembled import Assembled
 from grail.errors import InvalidInput, LimitMissed, Refused
 from grail.page.api.cards.dry_runs import draft_request
 from grail.page.api.cards.offers import ACCEPT_RISK, Offer
+from grail.page.api.values import open_local_wallet
 from grail.payments.balance_change import SATS, BalanceChange
 from grail.web.api import ApiCall, Endpoint
 from grail.web.error_texts import Reader, describe_error
@@ -34,7 +35,9 @@ async def add_wallet_rejection(
     quiet_call = replace(call, warnings=[], charge_search=lambda: None)
     try:
         if offer.shares_draft:
-            return await draft_request(call, route, offer.unquoted_request)
+            drafts = await draft_request(call, route, offer.unquoted_request)
+            # An app can pay this wallet less than its quote. The quoted request then says so.
+            return drafts if _meets_limits(call, offer, drafts) else ()
         with redirect_warnings(lambda _: None):
             await draft_request(quiet_call, route, offer.unquoted_request)
     except LimitMissed as error:
@@ -46,6 +49,12 @@ async def add_wallet_rejection(
             call.warnings.append(call.session.labels.named(describe_error(error, reader).message))
             offer.consent = ACCEPT_RISK
     return ()
+
+
+def _meets_limits(call: ApiCall, offer: Offer, drafts: Sequence[Assembled]) -> bool:
+    script = open_local_wallet(call.session, offer.request.wallet).script
+    change = BalanceChange.from_drafts(drafts, script, call.session.labels)
+    return all(change.tokens.get(name, 0) >= units for name, units in offer.limits.items())
 
 
 def add_fee_warning(call: ApiCall, offer: Offer, change: BalanceChange) -> None:
