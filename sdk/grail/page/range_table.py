@@ -14,7 +14,7 @@ from grail.page.widgets import Tab
 from grail.wallet.named_values import label_owner
 from grail.web.site import section
 
-_COLUMNS = "Position", "Owner", "Range", "Status"
+_COLUMNS = "Position", "Provider", "Range", "Status"
 
 
 def add_range_table(tab: Tab, app: AsyncDeployedApp) -> Tab:

@@ -11,20 +11,8 @@ from grail.contract.app_class.interfaces.signatures import ActionSignature, get_
 from grail.contract.datatypes.composites.enums import Choice
 from grail.contract.datatypes.declarations.app_values import AppId
 from grail.contract.execution.plain.around import InterfaceCall, InterfaceReply
-from grail.contract.language.public_names import type_name
+from grail.contract.language.public_names import EXPORTED_TYPE_NAMES, type_name
 from grail.verification.paths import Unreadable
-
-_EXPORTED_TYPES = {
-    "U64",
-    "U128",
-    "I64",
-    "Owner",
-    "Token",
-    "Hash",
-    "Bytes32",
-    "OracleKey",
-    "PublicKey",
-}
 
 
 class ValueWriter(Protocol):
@@ -118,7 +106,7 @@ class CalleeWriter:
         name = type_name(type_)
         if name in {"bool", "str"}:
             return name
-        if name not in _EXPORTED_TYPES:
+        if name not in EXPORTED_TYPE_NAMES:
             raise Unreadable(f"a callee with a parameter of the type {name}")
         return f"grail.{name}"
 

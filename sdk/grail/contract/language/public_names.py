@@ -38,6 +38,11 @@ _PUBLIC_NAMES = {
 }
 _CLASS_NAME_IN_ERROR = re.compile(r"(?<=')\w+(?=')|^\w+(?=\.\w+\()|(?<=iterable )\w+(?= object)")
 
+EXPORTED_TYPE_NAMES = frozenset(
+    {"U64", "U128", "I64", "Owner", "Token", "Hash", "Bytes32", "OracleKey", "PublicKey"}
+)
+"""The results of `type_name` that a program can write as a parameter's type, as `grail.NAME`."""
+
 _TYPE_PHRASES = {"U64": "a number", "bool": "a condition", "str": "a text", "list": "a list"}
 
 
