@@ -19,6 +19,9 @@ from grail.contract.datatypes.values import U64, Token
 from grail.contract.execution.plain.outline import describe_without_circuits
 from grail.contract.pooled_app import SATS, PooledApp, action
 
+IS_HIDDEN_IN_TRACES = True
+"""A trace omits the lines of this module, so that it speaks of the exchange."""
+
 
 class AdapterRules(PooledApp, Exchange, any_token=True):
     """What all adapters share. `make_adapter_class` adds the field and the exchange's call."""

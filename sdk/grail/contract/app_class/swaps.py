@@ -25,9 +25,6 @@ OTHER_TOKENS = "the exchange does not trade this pair of tokens"
 EXTRA_PAYMENT = "the exchange also pays sats or its shares, which tx.swap cannot pass on"
 """The messages of an adapter's rules. Its id covers them."""
 
-ADAPTER_MODULE = "grail.apps.exchange.adapter"
-"""Traces omit the lines of this module."""
-
 EXCHANGE_FIELD = "exchange"
 """The one field of an adapter."""
 

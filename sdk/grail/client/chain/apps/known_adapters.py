@@ -6,6 +6,10 @@ has the adapters' vks for the exchanges with that vk, so a later program needs n
 
 from __future__ import annotations
 
+from grail.runtime.lazy_imports import NON_STANDARD_MODULES
+
+__lazy_modules__ = NON_STANDARD_MODULES
+
 from collections.abc import Collection
 from contextlib import suppress
 from itertools import batched

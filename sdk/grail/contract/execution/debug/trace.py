@@ -9,7 +9,6 @@ from itertools import accumulate, groupby
 from typing import Any, NamedTuple
 
 from grail.contract.app_class.call import DEPLOY
-from grail.contract.app_class.swaps import ADAPTER_MODULE
 from grail.contract.compiled.description import CoinClass, Description
 from grail.contract.datatypes.abi.composites import (
     ForeignCoinType,
@@ -320,7 +319,7 @@ class CallTraceBuilder:
         lines = [
             _build_trace_line(statement)
             for statement in (run.statements if run else ())
-            if statement.frame.f_globals.get("__name__") != ADAPTER_MODULE
+            if not statement.frame.f_globals.get("IS_HIDDEN_IN_TRACES")
         ]
         if call.private and call.arguments:
             lines = []
