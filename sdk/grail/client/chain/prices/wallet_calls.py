@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from grail.runtime.lazy_imports import NON_STANDARD_MODULES
+
+__lazy_modules__ = NON_STANDARD_MODULES
+
 from grail.client.chain.apps.main_versions import iter_main_versions
 from grail.client.chain.apps.wallet_messages import require_deployed_app
 from grail.client.chain.prices.feeds import TEACHER
