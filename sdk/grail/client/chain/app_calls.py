@@ -283,8 +283,8 @@ async def adapt(
     once: str | None = None,
 ) -> AsyncDeployedApp:
     """Return an exchange as a `grail.Exchange`. See `Wallet.adapt`."""
-    session = wallet.session
     SendOptions.read(once, fee_rate, fee_limit)
+    session = wallet.session
     await session.refresh()
     opened = await open_exchange(session, wallet.labels.contract(exchange, "app"))
     if not needs_adapter(opened):
