@@ -169,7 +169,6 @@ class App(grail.PooledApp):
     usd: grail.Token
     keeper: grail.Owner
     pool: grail.Pool
-    exchange: grail.Exchange
 
     class Locker(grail.Guarded):
         owner: grail.Owner
@@ -191,8 +190,7 @@ def test_the_examples_of_an_app_an_action_and_tx_run():
     alice = (sim := grail.simulate()).wallet("alice")
     gold, usd = (alice.issue(10**9).token for _ in range(2))
     pool = alice.deploy(grail.Pool(asset_a=gold, asset_b=usd, fee=30), a=10**6, b=10**6)
-    first = names["App"](gold=gold, usd=usd, keeper=alice, pool=pool, exchange=pool)
-    app = alice.deploy(first, owner=alice)
+    app = alice.deploy(names["App"](gold=gold, usd=usd, keeper=alice, pool=pool), owner=alice)
     assert alice.use(app.tip(5_000)).gets == {"sats": -5_000}
     for name in calls(grail.Call):
         with sim.undo():

@@ -42,11 +42,9 @@ class Reserves(Table):
         }
 
     def _title(self) -> str:
-        shortfall = self.supply - self.vault
-        missing = f": {amount(shortfall)} are missing" if shortfall > 0 else ""
         return (
             f"{amount(self.supply, 'zkBTC')} in circulation, backed by {amount(self.vault)} "
-            f"in the vault{missing}"
+            "in the vault"
         )
 
     def _head(self) -> Sequence[str]:

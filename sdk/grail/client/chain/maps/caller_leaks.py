@@ -24,16 +24,11 @@ from grail.protocol.charms.app import script_fe
 from grail.types import OutPoint, Txid
 
 
-def read_private_call(
-    session: Session, planned: Planned, what: str, *, any_note: bool = False
-) -> PrivateCall | None:
-    """Return what a planned transaction shows of a private call, or None for any other call.
-
-    With `any_note`, each call counts that takes a note and ignores its sender.
-    """
+def read_private_call(session: Session, planned: Planned, what: str) -> PrivateCall | None:
+    """Return what a planned transaction shows of a private call, or None for any other call."""
     description = planned.app.description
     caller = classify_outcome(description, planned.asked.method, planned.outcome)
-    if not (caller.is_private or (any_note and caller.has_note)):
+    if not caller.is_private:
         return None
     return PrivateCall(
         caller,

@@ -78,8 +78,7 @@ class AbiType:
     @property
     def expected(self) -> str:
         """A valid value in words, for errors."""
-        # A leading U is spoken as "you", as in U64.
-        return f"{'an' if self.written.startswith(tuple('AEIO')) else 'a'} {self.written}"
+        return f"a {self.written}"
 
     @property
     def children(self) -> Mapping[str, Scalar]:

@@ -1,1 +1,0 @@
-"""The adapters through which apps trade on an exchange, on any network."""

@@ -1,1 +1,0 @@
-"""Checks a new app against the deployed apps that it uses. Start at `deploy`."""
