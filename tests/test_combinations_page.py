@@ -51,6 +51,9 @@ PAYS, ORDER = act("tx.pay_in(self.gold, 1)"), "class Order(grail.Escrow): least:
 FILLS, OWN = "tx.leave(self.gold, 1, order)", "yes: Token = OwnToken()"
 
 
+SWAP = "tx.swap(self.exchange, self.gold, 1, get=self.usd, min_out=1)"
+
+
 def hooks(body, *members, names=("start", "before")):
     return [app(*members, PAYS, f"def {name}(self, tx): {body}") for name in names]
 
@@ -105,6 +108,7 @@ REFUSED = {
         ),
     },
     "`start` and `before`": {
+        "`tx.swap`": (hooks(SWAP, "usd: Token", "exchange: grail.Exchange"), "use tx.swap"),
         "`tx.call`": (hooks("tx.call(self.safe.put(1))", "safe: Safe"), "use tx.call"),
         "`tx.deploy`": (hooks("tx.deploy(Safe(gold=self.gold))"), "use tx.deploy"),
         "`tx.collect`": (hooks("tx.collect(self.gold)"), "use tx.collect"),

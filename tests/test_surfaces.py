@@ -111,6 +111,7 @@ TABLE = [
     Row("price", "app.price_of", "pool show", Hole("GET quote has the price of a trade")),
     Row("reserves", "app.reserves", "pool show", "GET apps/{app}/state"),
     Row("snapshot of a pool", "net.pool", "pool show", "GET apps/{app}/state"),
+    Row("adapt an exchange", "wallet.adapt", "app adapt", RUNS_CODE),
     Row("create a pool", "wallet.create_pool", "pool create", SETUP),
     Row(
         "remove liquidity",
@@ -137,7 +138,7 @@ TABLE = [
         "several apps at once",
         "wallet.together",
         "app together",
-        Hole("POST swap takes a path; other steps depend on results in Python"),
+        "POST together",
     ),
     Row("place an escrow", "wallet.place", "app place", "POST apps/{app}/place"),
     Row("take it back", "wallet.take_back", "app take-back", "POST apps/{app}/take-back"),

@@ -11,7 +11,7 @@ import re
 from functools import cache
 from importlib import import_module
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, is_protocol
 
 from typer.main import get_command
 
@@ -173,6 +173,8 @@ def documented_bases(module: str, names: list[str]) -> set[str]:
     """The base classes that are listed, or not ours. A class shows the members of its others."""
     classes = (getattr(import_module(module), name) for name in names)
     bases = {base for each in classes for base in getattr(each, "__mro__", ())[1:]}
+    # autodoc calls `issubclass` with each of them, which a protocol such as `Interface` rejects.
+    bases = {base for base in bases if not is_protocol(base)}
     pairs = {(base.__module__, base.__name__) for base in (*bases, object)}
     internal = {pair for pair in pairs if pair[0].startswith("grail")} - {*listed()}
     return {name for _, name in pairs - internal}

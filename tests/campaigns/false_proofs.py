@@ -224,7 +224,7 @@ def in_circuits(app):
                 counts["no transaction"] += 1
             else:
                 assert circuits._has_same_effects(outcome, deed, state, done), key
-                [*samples.evaluate_invariants(proof, state, deed, done.state)]
+                [*samples.evaluate_invariants(proof, state, deed, done)]
                 counts["allowed"] += 1
     return counts
 
@@ -280,7 +280,7 @@ def methods(seeds):
             proof = induction(app, [])
             for state, deed, done in small_steps(proof.model.chain, Random(seed), 16):
                 try:
-                    [*samples.evaluate_invariants(proof, state, deed, done.state)]
+                    [*samples.evaluate_invariants(proof, state, deed, done)]
                 except samples.ModelMismatch as error:
                     raise AssertionError(f"seed {seed}: {deed} in {state}\n{text}") from error
                 counts["calls"] += bool(deed.action) and not proof.unreadable

@@ -163,7 +163,7 @@ class Visitor:
             expect(position.get_by_role("button", name="Collect")).to_be_enabled()
             self.check_screen("2-position")
             self.press("Collect")
-            self.send("collect", "Send", "#position-result")
+            self.send("collect", "Collect fees", "#position-result")
 
     def leave(self):
         self.press("Remove from")

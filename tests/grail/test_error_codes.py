@@ -10,6 +10,8 @@ from scenarios.page_world import Served
 
 import grail
 from grail import SATS, U64, Call, action, errors
+from grail.apps.zkbtc.peg_in import DEPOSIT_TOO_SMALL
+from grail.apps.zkbtc.peg_out import TOO_SMALL
 from grail.commands.terminal import errors_in_one_line
 from grail.payments.prepared_call import SignatureNeeded
 from grail.web.api import error_to_problem
@@ -141,7 +143,7 @@ def test_the_reference_lists_each_code():
         error.kind = kind
         codes.add(error.error_code)
     codes |= {errors.Refused(rule, "").error_code for rule in ("StaleTip", "PriceUnfair")}
-    codes |= {"insufficient_balance", "deadline_passed"}
+    codes |= {"insufficient_balance", "deadline_passed", DEPOSIT_TOO_SMALL, TOO_SMALL}
     for module in Path(grail.__file__).parent.rglob("*.py"):
         codes.update(re.findall(r'with_code\(\s*"(\w+)"', module.read_text(encoding="utf-8")))
     assert set(re.findall(r"`(\w+)`", first_cells)) == codes

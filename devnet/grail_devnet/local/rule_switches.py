@@ -12,7 +12,7 @@ from collections.abc import Collection
 from dataclasses import replace
 
 from grail.errors import InvalidInput
-from grail.protocol.charms.spell import Spell
+from grail.protocol.charms.spell import vks
 from grail.runtime.lru import Bounded
 from grail.user_input.name_checks import nearest
 from grail_enclave.rules.case import RequestCase
@@ -35,7 +35,7 @@ def _add_shared_cache(rule: RequestRule) -> RequestRule:
         tx = case.got(Witnessed).tx
         bundles = case.got(Spent).bundles
         trusted = case.trusted
-        if not all(contract.vk in bundles for contract in case.got(Spell).contracts):
+        if not all(vk in bundles for vk in vks([tx])):
             return rule.check(case)
         context = (case.got(Charmed), trusted.record, trusted.agreed, trusted.configuration)
         raw = tx.serialize()

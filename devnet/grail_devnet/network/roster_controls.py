@@ -141,6 +141,7 @@ class RosterControls(DevnetHandle):
         the operators move, a few at a time, and keep their keys and their places in the roster.
         Finally, the quorum drops the old builds. After an interruption, call this again.
         Operators that have left the roster keep their old build until `retire()` ends them.
+        Update all wallets first: an older one can lose sight of apps until it is updated.
 
         Returns the newest roster. Raises `InvalidInput` if the installed version has other signing
         rules, and `Unavailable`.

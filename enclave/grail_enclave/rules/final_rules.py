@@ -15,6 +15,7 @@ from grail.protocol.charms.guarded_coins import ROW
 from grail.protocol.charms.rules import CheckedTx
 from grail.protocol.charms.spell import Spell
 from grail.protocol.rounds.certificates import Decision, check_decision
+from grail.types import TxOut
 from grail_enclave.rules.case import RequestCase
 from grail_enclave.rules.rule import FIRST, Stage, rule
 from grail_enclave.rules.rule_results import (
@@ -94,18 +95,26 @@ def output_forbidden(case: RequestCase) -> Passed:
     """Step 13: only the OP_RETURN and at most one change output follow the spell's outputs.
 
     The spell, in the OP_RETURN, assigns tokens and states to the first outputs. All outputs except
-    the OP_RETURN must be spendable, and nodes must relay them.
+    the OP_RETURN must be spendable, and nodes must relay them. The same holds for the outputs of
+    each stage, so that no app meets a port that a transaction of its own could not have made.
     """
     checked = case.got(CheckedTx)
     spell_rules.outputs_allowed(checked)
     for index, output in enumerate(checked.tx.outputs):
         if output.script[:1] == b"\x6a" and index >= checked.n_outs:
             continue
-        try:
-            check_payable(output)
-        except InvalidInput as exc:
-            raise Refused("OutputForbidden", f"output {index}", got=str(exc)) from exc
+        _check_relayed(output, f"output {index}")
+    for number, stage in enumerate(checked.inner_stages, 1):
+        for index, output in enumerate(stage.tx.outputs[: stage.n_outs - 1]):  # not the purse
+            _check_relayed(output, f"output {index} of stage {number}")
     return Passed()
+
+
+def _check_relayed(output: TxOut, label: str) -> None:
+    try:
+        check_payable(output)
+    except InvalidInput as exc:
+        raise Refused("OutputForbidden", label, got=str(exc)) from exc
 
 
 @rule("FeeOutOfRange", 14, "S22", "S26")

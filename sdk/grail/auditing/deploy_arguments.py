@@ -141,6 +141,8 @@ class _AuditResolver:
     def app(self, _value: object, /) -> int:
         raise _make_unsupported_error()
 
+    exchange = app
+
     def units(self, text: AmountText, /) -> int:
         raise InvalidInput(
             f"got {text!r}, expected a whole number, digits only",

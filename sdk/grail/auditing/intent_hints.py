@@ -44,9 +44,14 @@ _INTENTS = {
 }
 
 
+def is_built_in(name: str) -> bool:
+    """Return whether a built-in invariant has this name."""
+    return name in _INTENTS
+
+
 def has_own_invariants(app: type[MainUtxo]) -> bool:
     """Return whether a class has an invariant that does more than override a built-in one."""
-    return any(has_invariant(app, name) for name in dir(app) if name not in _INTENTS)
+    return any(has_invariant(app, name) for name in dir(app) if not is_built_in(name))
 
 
 def list_intent_hints(app: type[MainUtxo], name: str) -> tuple[str, ...]:

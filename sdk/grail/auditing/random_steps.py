@@ -142,7 +142,7 @@ class StepGenerator:
         """The actions that users call if this is the app in another app's field."""
         self._defaults = defaults_of(chain.app)
         self._collects = chain.layout.code.uses("collect")
-        self._may_own = self._collects or chain.layout.code.uses("call")
+        self._may_own = self._collects or chain.layout.code.uses("call") or chain.layout.has_swaps
         number = chain.layout.number
 
         def own_coins(type_: object) -> Sequence[Any]:
@@ -217,6 +217,10 @@ class StepGenerator:
                 deployment.step = replace(
                     deployment.step, args={"owner": getattr(chain, "owner", APP)}
                 )
+        for (field, name), own_field in chain.third_apps.items():
+            deployment = cast(OtherDeployment, arguments[field])
+            shared = {**deployment.step.args, name: arguments[own_field]}
+            deployment.step = replace(deployment.step, args=shared)
         return StepInput(OWNERS[0], DEPLOY, arguments)
 
     def _build_value(
@@ -495,7 +499,8 @@ class StepGenerator:
             [ref] = generator._choose_coins([chain.layout.number(kinds[0])], other, [])  # noqa: SLF001
             return OtherCoinRef(field, ref)
         if isinstance(type_, type) and issubclass(type_, AppId):
-            return self.random.choice(self.chain.tokens[-len(OTHER_TOKENS) :])
+            token = self.random.choice(self.chain.tokens[-len(OTHER_TOKENS) :])
+            return cast(Value, self.chain.make_argument(type_, token))
         if type_ is Hash:  # often a hash that the app has stored
             stored_hashes = self.index_map_numbers(state).get(Hash, ())
             return name_hash(self.random.choice((*HASHES, *stored_hashes, *stored_hashes)))

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from grail.auditing import collecting, locked_funds, losses, thief
 from grail.auditing.exemptions import EXEMPTIONS
+from grail.auditing.intent_hints import is_built_in
 from grail.auditing.new_user import CALLS
 from grail.auditing.search import Search
 from grail.contract.audit.invariant import NO_LOCK
@@ -21,8 +22,9 @@ def describe_checks(search: Search) -> tuple[str, ...]:
     """Return the lines that name the invariants which were checked."""
     own = _list_own_invariants(search.chain)
     built_in = [name for name in _list_applicable_checks(search) if name not in own]
+    labels = [f"{name} (an override)" if is_built_in(name) else name for name in own]
     return (
-        f"your invariants: {', '.join(own) or 'none'}",
+        f"your invariants: {', '.join(labels) or 'none'}",
         f"built in: {', '.join(built_in) or 'none'}",
     )
 

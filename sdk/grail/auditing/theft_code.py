@@ -142,7 +142,9 @@ class TheftScript:
         self.names = list(map(_format_ticker, self.chain.units))
         self._others = dict(_walk_deployments(plan.theft.setup[0].step))
         """The deployments of the apps in fields, by the names of their variables."""
-        self._shares = {int(each): f"{name}.token" for name, each in self._others.items()}
+        self._shares = {  # an app in several fields is deployed under its first name
+            int(each): f"{name}.token" for name, each in reversed(self._others.items())
+        }
         chains = [self.chain, *(each.chain for each in self._others.values())]
         self._tokens = {
             t: _format_ticker(t.name) for c in chains for t in c.tokens if t not in self._shares
@@ -216,6 +218,9 @@ class TheftScript:
     def _format_honest_steps(self) -> Iterator[str]:
         first, *others = (move.step for move in self.plan.theft.setup)
         for name, deployment in self._others.items():
+            if (first_name := self._format_value(deployment)) != name:
+                yield f"{name} = {first_name}"
+                continue
             yield f"{name} = {self._format_deploy(deployment.chain, deployment.step)}"
             yield "net.mine()"
         yield f"app = {self._format_deploy(self.chain, first)}"

@@ -15,9 +15,11 @@ from operator import attrgetter
 from typing import Any, Literal, Protocol, cast
 
 from grail.bitcoin import addresses
+from grail.client.adapters.naming import AdaptedExchange
 from grail.client.apps.result_types import find_result_type
 from grail.client.arguments.app_arguments import CoinHandle
 from grail.client.chain.apps import owners
+from grail.client.chain.apps.known_adapters import name_adapter
 from grail.client.guards.leaf_values import read_state_fields
 from grail.client.maps.views import MapView, Read, SetView, has_map_decimals, plain, published, told
 from grail.client.results.record_frames import build_field_columns
@@ -498,6 +500,10 @@ class CoinViews:
     def token(self, number: int) -> TokenName | None:
         """The token with this number, if this machine knows it."""
         return self._app.name_token(number)
+
+    def adapted_exchange(self, number: int) -> AdaptedExchange | None:
+        """An adapter as users see it, or None for any other app."""
+        return name_adapter(self._session, number)
 
     def owner(self, number: int) -> OwnerName:
         """The owner with this number: a name, else an address, else the number."""

@@ -143,7 +143,12 @@ def list_events(
     for call in calls:
         for index, event in enumerate(call.events):
             if name in (None, event.name):
-                location = {"height": call.height, "txid": str(call.txid), "index": index}
+                location = {
+                    "height": call.height,
+                    "txid": str(call.txid),
+                    "stage": call.stage,
+                    "index": index,
+                }
                 entries.append(location | event.as_dict())
                 height = "unconfirmed" if call.height is None else f"{call.height:,}"
                 # A table would move an `Id` to its own line. One line for each event suits grep.

@@ -24,6 +24,9 @@ from grail.commands.terminal import (
 
 if TYPE_CHECKING:
     from grail.contract.circuits.compiler import CompiledApp
+    from grail.contract.pooled_app import PooledApp
+
+_ADAPTER_PREFIX = "adapter:"
 
 verbs = typer.Typer(
     name="keys", help="Run a trusted setup ceremony for proving keys.", no_args_is_help=True
@@ -35,7 +38,8 @@ Classes = Annotated[
     typer.Option(
         "--app",
         metavar="FILE:CLASS",
-        help="An app of your own; by default zkBTC, the token and the pool. Repeatable.",
+        help="An app of your own; by default zkBTC, the token and the pool. Repeatable. "
+        "adapter:FILE:CLASS is the adapter of an exchange.",
     ),
 ]
 Ptau = Annotated[
@@ -53,7 +57,14 @@ def _compile_ceremony_apps(classes: Sequence[str] | None) -> Sequence[CompiledAp
     if not classes:
         return network_apps()
     with redirect_prints_to_stderr():
-        return compile_ceremony_apps([load_app_class(spec) for spec in classes])
+        return compile_ceremony_apps([*map(_load_ceremony_class, classes)])
+
+
+def _load_ceremony_class(spec: str) -> type[PooledApp]:
+    from grail.apps.exchange.adapter import make_adapter_class
+
+    app = load_app_class(spec.removeprefix(_ADAPTER_PREFIX))
+    return make_adapter_class(app) if spec.startswith(_ADAPTER_PREFIX) else app
 
 
 @contextmanager

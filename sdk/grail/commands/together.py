@@ -2,10 +2,16 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from grail.client.together.step_references import (
+    STEP_REFERENCE,
+    get_referenced_step,
+    match_reference,
+    resolve_reference,
+    takes_reference,
+)
 from grail.commands.amounts import read_token_amount, report_bare_numbers, split_token_amount
 from grail.commands.console import split_words
 from grail.commands.map_arguments import parse_arguments_with_notes
@@ -20,9 +26,6 @@ if TYPE_CHECKING:
     from grail.client.together.block import Together
     from grail.connection.connection import Connection
     from grail.contract.compiled.description import Method
-
-STEP_REFERENCE = re.compile(r"step(?P<step>\d{1,3})\.(?P<token>[^+]+)(?:\+(?P<plus>\d{1,40}))?")
-"""An amount that follows an earlier step, such as `step1.GOLD` or `step1.GOLD+500`."""
 
 QUOTING_HINT = 'put each step in quotes: "POOL swap 1000 yes"'
 
@@ -57,29 +60,14 @@ def _resolve_step_reference(
     method: Method, parameter: str, value: object, previews: Sequence[Preview]
 ) -> object:
     """The amount that a value such as `step1.GOLD` stands for; any other value as it is."""
-    reference = STEP_REFERENCE.fullmatch(value) if isinstance(value, str) else None
-    if (
-        reference is None
-        or parameter not in method.types
-        or method.types[parameter].kind != "number"
-    ):
+    reference = match_reference(value)
+    if reference is None or not takes_reference(method, parameter):
         return value
-    if not 1 <= int(reference["step"]) <= len(previews):
-        raise InvalidInput(
-            f"{value} is used in step {len(previews) + 1}, but must refer to a step before it",
-            hint="steps count from 1; write a step before those that use its amounts",
-        )
-    gets = previews[int(reference["step"]) - 1].gets
+    gets = get_referenced_step(reference, previews).gets
     token = get_denominations(gets).of(reference["token"])
     if token.decimals and reference["plus"]:
         report_bare_numbers([f"{value} adds units: {amount(int(reference['plus']), token)}"])
-    try:
-        return abs(gets[reference["token"]]) + int(reference["plus"] or 0)
-    except KeyError:
-        raise InvalidInput(
-            f"{value}: that step moves no {reference['token']}",
-            hint=f"it moves {', '.join(gets) or 'no token'}",
-        ) from None
+    return resolve_reference(reference, previews)
 
 
 def split_token_limit(text: str) -> tuple[str, str]:

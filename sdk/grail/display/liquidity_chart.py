@@ -34,8 +34,8 @@ MARGIN = 0.15
 LABEL_WIDTH = 16
 """The minimum room for a label below the axis, in percent of the chart's width."""
 
-CHARACTER_WIDTH = 2.8
-"""The room for each character of a longer label, in percent of a phone's chart."""
+CHARACTER_WIDTH = 3.2
+"""The room for each character of a longer label, in percent of the chart at 320 pixels."""
 
 MIN_PLAIN_PRICE = 1e-18
 """Lower prices, such as the end of an almost open range, have an exponent."""
@@ -211,10 +211,12 @@ class _PriceAxis(NamedTuple):
         prices = [*self.important, *rounded]
         longest = max(len(_format_price(price)) for price in prices)
         width = max(LABEL_WIDTH, CHARACTER_WIDTH * longest)
-        labels = dict[float, Html]()
+        labels = dict[float, Html]()  # by their middles
         for price in prices:
             x = self.to_percent(price)
-            if all(abs(x - other) >= width for other in labels):
-                place = {"x": f"{x:.1f}%", "y": "100%", **_choose_anchor(x, width)}
-                labels[x] = tag("text", _format_price(price), dy=16, **place)
+            anchor = _choose_anchor(x, width)
+            middle = x + width * {"start": 0.5, "middle": 0, "end": -0.5}[anchor["text_anchor"]]
+            if all(abs(middle - other) >= width for other in labels):
+                place = {"x": f"{x:.1f}%", "y": "100%", **anchor}
+                labels[middle] = tag("text", _format_price(price), dy=16, **place)
         return [labels[x] for x in sorted(labels)]

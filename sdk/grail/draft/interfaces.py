@@ -11,10 +11,13 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple, NoReturn, cast
 
+from grail.contract.app_class import swaps
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.interfaces import rules
 from grail.contract.app_class.other_apps.links import SALT, Child, Invoke, hash_signature
+from grail.contract.compiled.adapters import looks_like_adapter
 from grail.contract.compiled.description import Description, ExecutionPath, FactKey, Method, Outcome
+from grail.contract.compiled.description_checks.sales import list_swap_sales
 from grail.contract.datatypes.maps.tree import Tree
 from grail.contract.datatypes.maps.witness import OtherAppAccesses
 from grail.contract.execution.plain.around import (
@@ -144,6 +147,25 @@ def _reject_call(outcome: Outcome, request: Invoke, message: str) -> NoReturn:
     raise path.add_call_stack(error, request.first)
 
 
+def _explain_adapter_rejection(error: Unsatisfied, app: Any) -> None:
+    """Let the error of an adapter's call speak of its exchange."""
+    if not (app.peers and looks_like_adapter(app.description)):
+        return
+    [exchange] = app.peers.values()
+    name = app.shown(exchange.contract.token)
+    message = error.args[0].replace(f"called as {swaps.EXCHANGE_FIELD}.", f"called as {name}.")
+    error.args = (message, *error.args[1:])
+    if swaps.OTHER_TOKENS in message and exchange.description.trades is not None:
+        swaps.add_traded_tokens(error, name, [*name_traded_tokens(exchange, name).values()])
+
+
+def name_traded_tokens(exchange: Any, name: str) -> dict[int, str]:
+    """Return the names of the tokens in the `Trades` of an `AppOnChain`, by their numbers."""
+    sales = list_swap_sales(exchange.description, name)
+    numbers = (sale.token(exchange.pool_fields, exchange.contract.token.fe) for sale in sales)
+    return {number: str(exchange.name_token(number) or "an unknown token") for number in numbers}
+
+
 def compute_call_hash_args(hash_prefix: Sequence[int], outcome: Outcome) -> tuple[int, ...]:
     """Return the args with the hash of an external action's call; zeros if a user calls it."""
     if not outcome.way.links.offers:
@@ -222,6 +244,7 @@ class DraftAppResolver:
                 callee, other_apps.follow_route(app, request.route).script
             )
         except Unsatisfied as exc:
+            _explain_adapter_rejection(exc, callee.app)
             claim = path.claim_at(request.first)
             location = f"at {place(claim.file, claim.line)}" if claim.file else f"as {request.what}"
             exc.args = (f"{exc.args[0]}; called {escaped(location)}", *exc.args[1:])

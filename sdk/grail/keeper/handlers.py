@@ -27,12 +27,12 @@ MAX_DELIVERED = 200
 QUICK_TRIES = 6
 """A failed event is tried again after each block this often. Then the pauses double."""
 
-_CALL_ATTRIBUTES = ("sender", "height", "action", "txid")
+_CALL_ATTRIBUTES = ("sender", "height", "action", "txid", "stage")
 
 
 @dataclass(frozen=True, repr=False)
 class KeeperEvent(Event):
-    """An event for a handler. It also has the `sender`, `height`, `action` and `txid` of its call.
+    """An event for a handler, with its call's `sender`, `height`, `action`, `txid` and `stage`.
 
     A value of the event with one of these names comes first.
     """

@@ -14,7 +14,12 @@ from grail.bitcoin.tx import Tx
 from grail.calls import open_payments
 from grail.calls.sync_calls import Portal
 from grail.client.async_app import AsyncDeployedApp
-from grail.client.chain.history_reader import iter_actions_at, iter_main_outpoints
+from grail.client.chain.apps.main_versions import (
+    MainVersion,
+    iter_main_versions,
+    list_main_versions,
+)
+from grail.client.chain.history_reader import iter_actions_at
 from grail.client.chain.retrying import finish_parts
 from grail.client.deployed_app import DeployedApp
 from grail.client.results.app_history import AppEvent
@@ -38,7 +43,7 @@ from grail.storage import file_locks
 from grail.storage.private_files import unwritable
 from grail.storage.store import WALLETS, DiskStore
 from grail.storage.this_system import system
-from grail.types import OutPoint, Txid
+from grail.types import Txid
 from grail.user_input.short_repr import as_given
 from grail.wallet.account import Account
 
@@ -57,8 +62,22 @@ def _run_in_event_loop[**P, T](method: Callable[P, T]) -> Callable[P, T]:
     return wrapper
 
 
+def _make_call_id(version: MainVersion) -> str:
+    """Return the main UTXO's outpoint, or `TXID:stageN` if a later stage spends it.
+
+    So an outpoint in a stored cursor always means that its whole transaction was read.
+    """
+    if version.is_passed:
+        return f"{version.txid}:stage{version.stage.index}"
+    return str(version.coin.outpoint)
+
+
+def _read_txid(call: str) -> Txid:
+    return Txid.from_hex(call.partition(":")[0])
+
+
 class ChainFeed:
-    """See `Feed`. A call's id is the outpoint of the app's main UTXO after that call."""
+    """See `Feed`. A call's id names the version of the app's main UTXO after that call."""
 
     def __init__(self, app: AsyncDeployedApp, portal: Portal) -> None:
         self._app = app
@@ -71,33 +90,34 @@ class ChainFeed:
     def list_calls_after(self, call: str, height: int, confirmations: int) -> list[tuple[str, int]]:
         """See `Feed.list_calls_after`."""
         calls = []
-        for outpoint in iter_main_outpoints(self._app):
-            block = self._ledger.confirmed_at(outpoint.txid)
-            if str(outpoint) == call or (not call and block is not None and block <= height):
+        for version in iter_main_versions(self._app):
+            call_id = _make_call_id(version)
+            block = self._ledger.confirmed_at(version.txid)
+            if call_id == call or (not call and block is not None and block <= height):
                 break
-            if block is not None and self._ledger.confirmations(outpoint.txid) >= confirmations:
-                calls.append((str(outpoint), block))
+            if block is not None and self._ledger.confirmations(version.txid) >= confirmations:
+                calls.append((call_id, block))
         return calls[::-1]
 
     @_run_in_event_loop
     def find_newest_call(self) -> str:
         """See `Feed.find_newest_call`."""
-        confirmed = (
-            outpoint
-            for outpoint in iter_main_outpoints(self._app)
-            if self._ledger.confirmations(outpoint.txid)
-        )
-        return str(next(confirmed, ""))
+        versions = iter_main_versions(self._app)
+        confirmed = (version for version in versions if self._ledger.confirmations(version.txid))
+        return next(map(_make_call_id, confirmed), "")
 
     def get_confirmations(self, call: str) -> int | None:
         """See `Feed.get_confirmations`."""
-        txid = OutPoint.from_text(call).txid
+        txid = _read_txid(call)
         return self._ledger.confirmations(txid) if self._ledger.is_live(txid) else None
 
     @_run_in_event_loop
     def load_action(self, call: str) -> AppEvent | None:
         """See `Feed.load_action`."""
-        return next(iter_actions_at(self._app, [OutPoint.from_text(call)]), None)
+        tx = self._ledger.ever_seen(_read_txid(call))
+        versions = [] if tx is None else list_main_versions(self._ledger, tx, self._app.contract)
+        matches = (version for version in versions if _make_call_id(version) == call)
+        return next(iter_actions_at(self._app, matches), None)
 
 
 class OnChain:

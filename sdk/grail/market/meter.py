@@ -82,8 +82,24 @@ class Meter:
             payer = step[2] if vbytes else None
         fee = self.last_fee = vbytes * self.fee_rate
         new_balances = _deduct_fee(world, balances, payer, fee) if payer and fee else balances
+        if plans and plans[-1].stage:
+            return new_balances, effects
         transaction = MeteredTransaction(step, balances, plans, calls, payer, fee)
         return new_balances, effects + self._observer(world, transaction)
+
+    def record_stage(
+        self,
+        world: World,
+        step: Row,
+        balances: NewBalances,
+        plans: Sequence[Plan],
+        stage_count: int,
+    ) -> list[Effect]:
+        """See `TransactionMeter`. Each stage counts as a transaction, with its part of the fee."""
+        calls = [call for plan in plans for call in (plan, *plan.called)]
+        fee = (self.last_fee + plans[0].stage) // stage_count  # these parts sum to the fee
+        stage = MeteredTransaction(step, balances, plans, calls, plans[0].sender, fee)
+        return self._observer(world, stage)
 
     def _join_clusters(self, keys: Iterable[bytes], vbytes: int) -> _Cluster:
         """Return the cluster that a new transaction of these apps would be a part of."""

@@ -41,7 +41,7 @@ def read_swap(
     gain = after[base] - before[base], after[1 - base] - before[1 - base]
     # What the sender pays, and the reserves do not gain, goes to others.
     fees = add_units(_compute_fee(listing, gets), add_units(gain, gets))
-    wallet = call.world.directory.owners[call.sender]
+    wallet = call.world.directory.owners[call.shown_sender]
     return ExecutedSwap(listing.name, wallet, gets, gain, fees, miners_fee)
 
 

@@ -3,18 +3,17 @@
 from __future__ import annotations
 
 import json
-from collections import Counter
 from collections.abc import Iterable
 from urllib.parse import quote
 
 from grail.client.chain.find_app import find_app
 from grail.client.chain.orders.chosen_desks import find_served_exchange, map_desks_to_exchanges
 from grail.client.chain.rosters import books as fetch_backing
+from grail.client.chain.stolen_funds import is_destroyed, sum_funds
 from grail.client.overview.units import ViewUnits
 from grail.display import Html, html_table, tag
 from grail.display import inside as render_embedded
 from grail.display.key_figures import abbreviate_id
-from grail.draft.draft import CARRIER
 from grail.errors import GrailError
 from grail.markup import NumberText
 from grail.page import app_state
@@ -28,15 +27,15 @@ from grail.page.app_activity import iter_app_transactions
 from grail.page.app_view import render_app_view
 from grail.page.forms import render_card, render_docstring
 from grail.page.public.session import is_visitor
-from grail.page.thefts import find_destroying_tx, render_destroyed_app, render_zkbtc_theft_forms
+from grail.page.thefts import render_destroyed_app, render_vault_losses, render_zkbtc_theft_forms
 from grail.page.transaction_list import render_tx_list
 from grail.page.transactions import render_coin_table
 from grail.page.widgets import render_named_link
-from grail.payments.flow import named
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract, units
 from grail.views.views import pool_view
 from grail.wallet.coins import Coin
+from grail.web.error_texts import format_error_line
 from grail.web.site import PageRequest, PageResponse, facts, section
 from grail.web.site import whole as render_full_id
 
@@ -67,7 +66,10 @@ async def render_apps_page(request: PageRequest) -> PageResponse:
             if contract in desks.values():
                 about += " It takes limit orders."
             coins = _list_guarded_coins(session, contract)
-            holdings = _render_coin_totals(session, coins, view_units)
+            funds = sum_funds(coins, session.labels)
+            holdings = render_holdings(view_units, dict(sorted(funds.items())))
+            if is_destroyed(session, contract):
+                about = "A theft has destroyed this app."
             cards.append(
                 render_card(title, facts(("Holds", holdings or "nothing")), description=about)
             )
@@ -114,15 +116,6 @@ def _list_guarded_coins(session: Session, contract: Contract) -> list[Coin]:
     return session.ledger.at(session.ledger.record.guarded(contract, session.network))
 
 
-def _render_coin_totals(session: Session, coins: Iterable[Coin], view_units: ViewUnits) -> str:
-    """The total of some coins. Sats that only carry tokens are left out."""
-    total = Counter[str]()
-    for coin in coins:
-        tokens = {token: n for token, n in named(coin.charms, session.labels).items() if n}
-        total.update(tokens, sats=max(0, coin.sats - CARRIER) if coin.charms else coin.sats)
-    return render_holdings(view_units, dict(sorted((+total).items())))
-
-
 async def render_app_page(request: PageRequest) -> PageResponse | str:
     """The view of one app or token, or the path of the view that includes it."""
     session = request.session
@@ -132,17 +125,20 @@ async def render_app_page(request: PageRequest) -> PageResponse | str:
     if kind == "zkBTC":
         return await _render_zkbtc_page(request)
     if kind == "token":
-        return _render_simple_page(request, contract, [_render_token_section(session, contract)])
-    if theft := find_destroying_tx(session, contract):
-        return _render_simple_page(request, contract, [render_destroyed_app(theft)])
+        return await _render_simple_page(
+            request, contract, [_render_token_section(session, contract)]
+        )
+    if is_destroyed(session, contract):
+        notice = render_destroyed_app(session, contract, ViewUnits.for_network(session.labels))
+        return await _render_simple_page(request, contract, [notice])
     if contract.vk == session.apps.first_pool.vk:
         state = section("state", render_embedded(await pool_view(session, contract)))
-        return _render_simple_page(request, contract, [state])
+        return await _render_simple_page(request, contract, [state])
     try:
         app = await find_app(session, contract)
     except GrailError as exc:
-        problem = section("state", tag("p", f"{exc}. {exc.hint}"))
-        return _render_simple_page(request, contract, [problem])
+        problem = section("state", tag("p", format_error_line(exc, is_visitor=is_visitor(session))))
+        return await _render_simple_page(request, contract, [problem])
     if (exchange := await find_served_exchange(app)) is not None:
         return f"apps/{format_app_id(exchange)}"  # whose view has the desk's orders
     return await render_app_view(request, app)
@@ -152,15 +148,18 @@ async def _render_zkbtc_page(request: PageRequest) -> PageResponse:
     session = request.session
     in_sats = ViewUnits(session.labels)  # as the vault that backs it
     supply = _render_supply(session, session.zkbtc)
-    backing = render_embedded(await fetch_backing(session))
+    reserves = await fetch_backing(session)
     coins = _list_guarded_coins(session, session.zkbtc)
     sections = [
-        section("state", supply, backing),
+        section("state", supply, render_embedded(reserves)),
         render_coin_table(session, coins, "Guarded coins", "None.", in_sats),
     ]
+    if losses := render_vault_losses(session, reserves):
+        sections.insert(0, losses)
     if not is_visitor(session):
-        sections.append(section("theft", render_zkbtc_theft_forms(session)))
-    return _render_simple_page(request, session.zkbtc, sections, in_sats)
+        thief = str(request.asked.get("wallet", ""))
+        sections.append(section("theft", render_zkbtc_theft_forms(session, thief)))
+    return await _render_simple_page(request, session.zkbtc, sections, in_sats)
 
 
 def _render_token_section(session: Session, contract: Contract) -> Html:
@@ -170,7 +169,7 @@ def _render_token_section(session: Session, contract: Contract) -> Html:
     return section("about", _render_supply(session, contract), intro, details)
 
 
-def _render_simple_page(
+async def _render_simple_page(
     request: PageRequest,
     contract: Contract,
     first_sections: Iterable[Html],
@@ -183,6 +182,6 @@ def _render_simple_page(
         sections.append(section("holders", holders, title="Holders"))
     txs = iter_app_transactions(session, contract)
     view_units = view_units or ViewUnits.for_network(session.labels)
-    sections.append(render_tx_list(request, txs, "history", view_units))
+    sections.append(await render_tx_list(request, txs, "history", view_units))
     title = abbreviate_id(format_app_name(session, contract))
     return PageResponse(title, sections, in_btc=view_units.in_btc)

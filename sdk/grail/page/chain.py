@@ -51,7 +51,7 @@ async def render_chain_page(request: PageRequest) -> PageResponse:
         "Chain",
         [
             tag("div", strip, LEGEND, id="blocks"),
-            render_tx_list(request, ledger.newest(), "newest", units),
+            await render_tx_list(request, ledger.newest(), "newest", units),
         ],
         subtitle="Blocks and transactions, the newest first.",
     )
@@ -114,7 +114,7 @@ async def render_block_page(request: PageRequest) -> PageResponse:
         f"Block {height:,}",
         [
             section("about", summary, tag("nav", *neighbor_links, class_="pages")),
-            render_tx_list(
+            await render_tx_list(
                 request, _iter_block_transactions(session, txids), "transactions", units
             ),
         ],

@@ -95,7 +95,8 @@ def _render_operator_table(
     rows = []
     for cluster in view.clusters:
         name = cluster.name
-        status = details.get(name, "running") if cluster.answers else cluster.status
+        is_running = cluster.answers and not cluster.is_halted
+        status = details.get(name, "running") if is_running else cluster.status
         row = [name, tag("span", status, class_="good" if cluster.can_sign else "bad")]
         if has_buttons:
             command = "stop" if cluster.answers else "start"

@@ -103,11 +103,12 @@ class OrderCards:
             table = render_responsive_table(_COLUMNS, [*map(self._render_row, orders)])
         open_count = sum(order.state == "open" for order in orders)
         label = f"Your orders ({open_count:,})" if open_count else "Your orders"
-        return Tab("orders", label, join(table, render_form_output(id="order-result")))
+        # Below the list, a card would seem to belong to its last order.
+        return Tab("orders", label, join(render_form_output(id="order-result"), table))
 
     def _render_row(self, order: PlacedOrder) -> list[str]:
         direction = order.direction.with_btc() if self.units.in_btc else order.direction
-        format_price = replace(order, direction=direction).format_price
+        order = replace(order, direction=direction)
         bought = self.units.of(direction.bought.name)
         state = order.format_state()
         detail = ""
@@ -117,12 +118,12 @@ class OrderCards:
         elif order.state == "open":
             lines = "" if order.is_expired else self._describe_expiry(order), order.reason
             detail = join(*(tag("div", line, class_="soft") for line in lines if line))
-        price_now = order.quote and tag("div", f"now {format_price(order.quote)}", class_="soft")
+        price_now = tag("div", f"now {order.format_price(order.quote)}", class_="soft")
         txid = self.desk.app.session.ledger.spender(order.handle) or order.handle.txid
         return [
             self.units.of(direction.sold.name).render_amount(order.amount_in),
             bought.render_amount(order.least),
-            join(format_price(order.least) or "any", price_now or ""),
+            join(order.format_limit_price(), price_now if order.quote else ""),
             join(link(state.capitalize(), "transactions", str(txid)), detail),
             self._render_cancel(order),
         ]

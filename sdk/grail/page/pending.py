@@ -12,10 +12,11 @@ from grail.display import Html, tag
 from grail.errors import GrailError
 from grail.page.api.pending import Pending, Remedy, summarize_pending, to_api_pending
 from grail.page.forms import ResultDisplay, render_form, render_form_output, render_hidden_field
+from grail.page.public.session import is_visitor
 from grail.payments.pending_calls import UNPAID_STATES, CallState, list_pending_calls
 from grail.payments.session import Session
 from grail.wallet.payee import namesakes
-from grail.web.error_texts import Reader
+from grail.web.error_texts import Reader, format_error_line
 from grail.web.site import section
 
 OUTPUT_ID = "pending-result"
@@ -31,7 +32,8 @@ def render_pending_section(session: Session, *, in_btc: bool | None) -> Html:
     try:
         calls = list_pending_calls(session)
     except GrailError as exc:  # a damaged file must not hide every view
-        notice = f"Cannot load the pending calls. {exc}. {exc.hint}"
+        problem = format_error_line(exc, is_visitor=is_visitor(session))
+        notice = f"Cannot load the pending calls: {problem}"
         return section("pending", tag("p", notice, class_="bad"))
     # Every call runs for a moment. Listing it would move the page under the user's pointer.
     idle_calls = [call for call in calls if call.state is not CallState.RUNNING]

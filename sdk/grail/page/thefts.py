@@ -1,93 +1,164 @@
-"""The forms that try a theft, and the view of an app that a theft has destroyed."""
+"""The forms that try a theft, and the notices of what a theft has taken."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from urllib.parse import quote
 
-from grail.bitcoin.tx import Tx
-from grail.client.app_results import find_spent_coins
+from grail.client.chain.stolen_funds import describe_vault_loss, find_thefts, sum_funds
+from grail.client.overview.units import ViewUnits
+from grail.client.results.reserves import Reserves
 from grail.display import Html, amount, tag
+from grail.errors import InvalidInput
 from grail.markup import join
+from grail.page.amounts import render_holdings
 from grail.page.api.thefts import list_local_deposits
 from grail.page.api.values import format_app_id
 from grail.page.forms import render_form, render_form_output, render_select
 from grail.page.transactions import render_tx_link
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
+from grail.thefts.app_drain import list_funded_coins
 from grail.thefts.attempt import HALF, NO_PROOF
 from grail.web.site import facts, section
 
 
-def render_theft_form(app_id: str) -> Html:
-    """Render a folded form that tries to take what an app holds."""
+def render_theft_form(app_id: str, thief: str) -> Html:
+    """Render a folded form in which a wallet tries to take what an app holds."""
     variants = ("", "an invalid proof"), (NO_PROOF, "no proof")
-    form = _render_form("steal", app_id, [render_select("how", "With", variants)])
+    form = _render_form("steal", app_id, thief, [render_select("how", "With", variants)])
     return _render_fold("Simulate a theft", "the app's funds", form)
 
 
-def render_zkbtc_theft_forms(session: Session) -> Html:
-    """Render folded forms that try to take the vault's bitcoin, and a deposit's zkBTC."""
+def render_zkbtc_theft_forms(session: Session, thief: str) -> Html:
+    """Render folded forms in which a wallet tries to take the vault's bitcoin, and a deposit."""
     app_id = format_app_id(session.zkbtc)
-    deposits = [
-        (str(pending.coin.outpoint), f"{amount(pending.sats)} of {owner}")
-        for owner, pending in list_local_deposits(session)
-    ]
-    deposit_form = tag("p", "No deposit is waiting. Make one in a wallet's Peg tab.")
+    deposits, notes = _list_stealable_deposits(session, thief)
+    if not (deposits or notes):
+        notes = [
+            "No deposit is waiting. Make one in a wallet's Peg tab, and act as another wallet."
+        ]
+    deposit_form = Html("")
     if deposits:
         fields = (
-            render_select("deposit", "Deposit", deposits),
+            # Without a deposit, the route would rob the vault.
+            render_select("deposit", "Deposit", deposits, required=""),
             render_select("how", "Take", (("", "all of it"), (HALF, "half of it"))),
         )
-        deposit_form = _render_form("steal-deposit", app_id, fields, output="stolen")
-    # A successful theft spends the deposit, so its result must outlive the form.
-    deposit_part = tag(
-        "div", tag("div", deposit_form), render_form_output(id="stolen"), class_="padded"
+        deposit_form = _render_form("steal-deposit", app_id, thief, fields, output="stolen")
+    vault_form = tag(
+        "p", "The vault is empty. Make a deposit in a wallet's Peg tab, and peg it in."
     )
-    return join(
-        _render_fold("Simulate a theft", "the vault's bitcoin", _render_form("steal", app_id, ())),
+    if session.vault():
+        vault_form = _render_form("steal", app_id, thief, (), output="drained")
+    vault_part = _add_lasting_output(vault_form, "drained")
+    notices = (tag("p", note, class_="soft") for note in notes)
+    deposit_part = _add_lasting_output(join(deposit_form, *notices), "stolen")
+    return tag(
+        "div",
+        _render_fold("Simulate a theft", "the vault's bitcoin", vault_part),
         _render_fold("Simulate the theft of a deposit", "a deposit's zkBTC", deposit_part),
+        data_has_position="",  # the script then names the acting wallet in each update
     )
 
 
-def _render_form(name: str, app_id: str, fields: Sequence[Html], output: str = "") -> Html:
+def _list_stealable_deposits(
+    session: Session, thief: str
+) -> tuple[list[tuple[str, str]], list[str]]:
+    """Return the choices of the deposit's form, and why other deposits are not among them."""
+    choices = []
+    notes = []
+    for owner, pending in list_local_deposits(session):
+        deposit = f"{amount(pending.sats)} of {owner}"
+        if owner == thief:
+            notes.append(
+                f"{deposit}: this is {thief}'s own. Choose another wallet under Acting as."
+            )
+        elif (blocks := session.network.k - pending.confirmations) > 0:
+            notes.append(
+                f"{deposit}: not final yet. Mine {blocks} more block{'s' * (blocks != 1)} first."
+            )
+        else:
+            with suppress(InvalidInput):
+                pending.check_served(session.ledger.height + 1)
+                choices.append((str(pending.coin.outpoint), deposit))
+    return choices, notes
+
+
+def _add_lasting_output(form: Html, output: str) -> Html:
+    """A successful theft may leave nothing to steal, so its result must outlive the form."""
+    return tag("div", tag("div", form), render_form_output(id=output), class_="padded")
+
+
+def _render_form(
+    name: str, app_id: str, thief: str, fields: Sequence[Html], output: str = ""
+) -> Html:
     path = f"apps/{quote(app_id, safe=':')}/steal"
+    button = f"Try to steal as {thief}" if thief else "Try to steal"
     return render_form(
-        name, path, "Try to steal", *fields, answer="theft", sends_wallet=True, output=output
+        name, path, button, *fields, answer="theft", sends_wallet=True, output=output
     )
 
 
 def _render_fold(title: str, loot: str, form: Html) -> Html:
     about = (
         f"Ask the operators to sign a transaction that steals {loot}, and see which of their "
-        "checks rejects it."
+        "checks rejects it. To let a theft succeed, corrupt operators or switch rules off in "
+        "Python, as lessons 6 and 8 of the course do: this page cannot."
     )
     return tag(
         "details", tag("summary", title), tag("p", about, class_="soft"), form, class_="method"
     )
 
 
-def find_destroying_tx(session: Session, contract: Contract) -> Tx | None:
-    """Return the invalid transaction that has spent an app's main UTXO, if there is one."""
-    ledger = session.ledger
-    if ledger.holders(contract.nft):
-        return None
-    for tx in ledger.newest():
-        verdict = ledger.verdict(tx.txid)
-        is_invalid = verdict is not None and verdict.refusal is not None and not verdict.unknown
-        if is_invalid and any(
-            contract.nft in coin.charms for coin in find_spent_coins(session, tx).values()
-        ):
-            return tx
-    return None
-
-
-def render_destroyed_app(tx: Tx) -> Html:
-    """Render the section that replaces the state of an app which `tx` has destroyed."""
+def render_destroyed_app(session: Session, contract: Contract, units: ViewUnits) -> Html:
+    """Render the section that replaces the state of an app which a theft has destroyed."""
+    theft, *_ = find_thefts(session, contract)
     notice = (
-        "This app is empty: a theft worked. A quorum of operators signed a transaction that "
-        "spent its coin against its rules. Wallets treat that transaction's tokens as void, so "
-        "the app's state and tokens are lost."
+        "A theft worked, and has destroyed this app. A quorum of operators signed a transaction "
+        "that spent its coin against its rules. Wallets treat that transaction's tokens and "
+        "states as void, so no action can run any more."
     )
-    rows = facts(("holds", "nothing"), ("emptied by", render_tx_link(tx.txid)))
+    stranded = sum_funds(list_funded_coins(session.ledger, contract), session.labels)
+    rows = facts(
+        ("lost", render_holdings(units, theft.lost)),
+        ("locked for ever", render_holdings(units, stranded)),
+        ("destroyed by", render_tx_link(theft.txid)),
+    )
     return section("state", tag("p", notice, class_="alarm"), rows)
+
+
+def render_app_losses(session: Session, contract: Contract, units: ViewUnits) -> str:
+    """Render the thefts that an app has survived, or nothing."""
+    rows = [
+        row
+        for theft in find_thefts(session, contract)
+        for row in (
+            ("lost", render_holdings(units, theft.lost)),
+            ("in", render_tx_link(theft.txid)),
+        )
+    ]
+    notice = "A theft worked: the operators signed a transaction against this app's rules."
+    return section("losses", tag("p", notice, class_="alarm"), facts(*rows)) if rows else ""
+
+
+def render_vault_losses(session: Session, reserves: Reserves) -> Html | None:
+    """Render what thefts have taken of the vault and of deposits, if anything."""
+    notices = []
+    if (shortfall := reserves.supply - reserves.vault) > 0:
+        notices.append(
+            f"zkBTC is not fully backed: {amount(shortfall)} are missing from the vault. Not all "
+            "holders can peg out."
+        )
+    rows = [
+        (describe_vault_loss(theft), render_tx_link(theft.txid))
+        for theft in find_thefts(session, session.zkbtc)
+    ]
+    if rows:
+        notices.insert(
+            0, "A theft worked: the operators signed a transaction against zkBTC's rules."
+        )
+    if not notices:
+        return None
+    return section("losses", tag("p", " ".join(notices), class_="alarm"), facts(*rows))

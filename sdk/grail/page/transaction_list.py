@@ -10,6 +10,7 @@ from grail.bitcoin.tx import Tx
 from grail.client.chain.transactions.summaries import NamedFlows, compute_fee, describe_transaction
 from grail.client.overview.units import ViewUnits
 from grail.display import Html, tag
+from grail.page.call_names import name_transaction
 from grail.page.widgets import TxColumn, render_tx_row, render_tx_table
 from grail.payments.flow import QUORUM, Flow, flow_of
 from grail.payments.session import Session
@@ -26,11 +27,13 @@ COLUMNS = (
 )
 
 
-def render_tx_list(request: PageRequest, txs: Iterable[Tx], name: str, units: ViewUnits) -> Html:
+async def render_tx_list(
+    request: PageRequest, txs: Iterable[Tx], name: str, units: ViewUnits
+) -> Html:
     """Render a section with one page of transactions. All rows count zkBTC in the same unit."""
     page_txs, pages = paged(request, txs, ROWS_PER_PAGE)
     flows = NamedFlows(request.session)
-    rows = [_render_row(request.session, tx, flows.build(tx), units) for tx in page_txs]
+    rows = [await _render_row(request.session, tx, flows.build(tx), units) for tx in page_txs]
     caption = tag(
         "div",
         tag("h2", "Transactions"),
@@ -41,10 +44,10 @@ def render_tx_list(request: PageRequest, txs: Iterable[Tx], name: str, units: Vi
     return section(name, caption, render_tx_table(COLUMNS, rows))
 
 
-def _render_row(session: Session, tx: Tx, flow: Flow | None, units: ViewUnits) -> Html:
+async def _render_row(session: Session, tx: Tx, flow: Flow | None, units: ViewUnits) -> Html:
     flow = flow.with_btc() if flow and units.in_btc else flow
     action, summary = describe_transaction(session, tx, flow)
-    action_link = link(action, "transactions", str(tx.txid))
+    action_link = link(await name_transaction(session, tx) or action, "transactions", str(tx.txid))
     doubt = ""
     if flow and flow.doubt:
         doubt = tag("div", f"tokens not shown: {session.labels.named(flow.doubt)}", class_="bad")

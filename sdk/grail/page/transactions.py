@@ -6,7 +6,7 @@ import json
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 
 from grail.bitcoin.tx import Tx
-from grail.client.chain.tracing.from_chain import list_actions_in_tx
+from grail.client.chain.tracing.from_chain import list_actions_in_stage
 from grail.client.chain.transactions.summaries import (
     NamedFlows,
     compute_fee,
@@ -28,15 +28,16 @@ from grail.errors import InvalidInput
 from grail.page.api import formatting
 from grail.page.api.effects import read_action_effects
 from grail.page.api.values import format_app_name
+from grail.page.call_names import name_transaction
 from grail.page.names import find_view_path
 from grail.page.public.session import is_visitor
 from grail.page.requests import render_signers_section
 from grail.payments.flow import VAULT, Flow, Part, format_charms, format_senders, named
 from grail.payments.session import Session
-from grail.protocol.charms import spell
 from grail.protocol.charms.history import COINBASE, Validated
 from grail.types import OutPoint, Txid
 from grail.wallet.coins import Coin
+from grail.wallet.tx_stages import list_accepted_stages, list_stages
 from grail.web.site import PageRequest, PageResponse, facts, link, section, whole
 
 MAX_COIN_ROWS = 10
@@ -61,15 +62,12 @@ def summarize_transaction(session: Session, tx: Tx, flow: Flow | None) -> str:
 
 def _format_app_actions(session: Session, tx: Tx, flow: Flow | None) -> Iterator[str]:
     """What apps did in a transaction, such as `POOL: swap`."""
-    tx_spell = spell.readable(tx)
-    if tx_spell is None:
-        return
-    for proof in tx_spell.proofs:
-        contract = tx_spell.contracts[proof.contract]
+    stages = list_stages(session.ledger, tx)
+    for contract, number in (action for stage in stages for action in stage.actions.items()):
         bundle = session.ledger.bundles.get(contract.vk)
-        if bundle is not None and proof.action in bundle.actions:
+        if bundle is not None and number in bundle.actions:
             name = session.labels.show(contract.token)
-            action = bundle.actions[proof.action].name.partition(".")[0]
+            action = bundle.actions[number].name.partition(".")[0]
             if contract == session.zkbtc and flow and action == "settle":
                 action = "peg-in" if flow.gets(VAULT, 0).get("sats", 0) > 0 else "peg-out"
             yield f"{name if len(name) < MAX_NAME_LENGTH else 'an app'}: {action}"
@@ -120,7 +118,8 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
         location = "dropped from the mempool"
     fee = compute_fee(flow)
     rate = f"{amount(fee)}, {fee / tx.vsize:.1f} sat/vB" if fee else ""
-    has_trace = bool(list_actions_in_tx(session, tx)) and not is_visitor(session)
+    has_actions = any(list_actions_in_stage(session, stage) for stage in list_stages(ledger, tx))
+    has_trace = has_actions and not is_visitor(session)
     summary = facts(
         ("txid", whole(txid)),
         ("calls", ", ".join(_format_app_actions(session, tx, flow))),
@@ -137,7 +136,7 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
     )
     in_btc = bool(flow and flow.denominations.decimals)
     return PageResponse(
-        describe_transaction(session, tx, flow)[0],
+        await name_transaction(session, tx) or describe_transaction(session, tx, flow)[0],
         [
             tag(
                 "div",
@@ -160,10 +159,15 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
 
 
 async def _render_effects(session: Session, tx: Tx) -> AsyncIterator[Html]:
-    """A section for each app that acts: the changed fields, the writes to maps, and the events."""
+    """A section for each action: the changed fields, the writes to maps, and the events."""
     has_note = False
-    for index, (contract, action) in enumerate(list_actions_in_tx(session, tx)):
-        if effects := await read_action_effects(session, contract, tx):
+    actions = [
+        (stage, contract, action)
+        for stage in list_accepted_stages(session.ledger, tx)
+        for contract, action in list_actions_in_stage(session, stage)
+    ]
+    for index, (stage, contract, action) in enumerate(actions):
+        if effects := await read_action_effects(session, contract, stage):
             tokens = get_display_denominations(effects.after.holds)
             changes = formatting.format_change_rows(
                 effects.before, effects.after, effects.published, tokens

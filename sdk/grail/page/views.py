@@ -62,7 +62,9 @@ def add_toolbar(view: View) -> View:
         )
         toolbar = response.toolbar or [render_toolbar(request.session)]
         pending = render_pending_section(request.session, in_btc=response.in_btc)
-        sections = [render_form_output(id="mined"), UNANSWERED_CALLS, pending, *response.sections]
+        # A theft that works may remove its own form.
+        outputs = [render_form_output(id=name) for name in ("mined", "robbed")]
+        sections = [*outputs, UNANSWERED_CALLS, pending, *response.sections]
         status = render_chain_status(request.session)
         if can_skip_days(request.network):
             status.append(render_skip_menu())

@@ -53,7 +53,7 @@ class TxColumn(NamedTuple):
     css_class: str = ""
 
 
-def render_tx_row(txid: Txid, height: int | None, *cells: Html) -> Html:
+def render_tx_row(txid: Txid, height: int | None, *cells: Html, stage: int = 0) -> Html:
     """Render a row of `render_tx_table`: these cells, the block and the txid."""
     block = tag("span", "Unconfirmed", class_="badge waiting")
     if height is not None:
@@ -64,7 +64,7 @@ def render_tx_row(txid: Txid, height: int | None, *cells: Html) -> Html:
         *cells,
         tag("td", block, class_="number block"),
         tag("td", short_id, class_="number optional"),
-        id=f"tx-{txid}",
+        id=f"tx-{txid}-{stage}" if stage else f"tx-{txid}",
     )
 
 

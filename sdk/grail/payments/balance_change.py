@@ -20,6 +20,9 @@ from grail.wallet.names import Labels
 SATS = "sats"
 """The name of the spendable sats, among those of tokens."""
 
+ALL_SATS = "all sats"
+"""The name of a limit on the spendable sats together with those in the wallet's token outputs."""
+
 
 class _Output(NamedTuple):
     """An output that a transaction spends or creates. A state of an app has None as its units."""
@@ -30,14 +33,21 @@ class _Output(NamedTuple):
 
 
 class BalanceBounds(NamedTuple):
-    """The worst change of each balance, by name; 0 for any other. If `is_exact`, the only one."""
+    """The worst change of each balance, by name; 0 for any other. If `is_exact`, the only one.
+
+    The limit of the spendable sats leaves room for token outputs, whose number depends on the
+    wallet's coins. `all_sats` keeps that room from going to the miners, or to anybody else.
+    """
 
     limits: Mapping[str, int]
     is_exact: bool = False
+    all_sats: int | None = None
 
-    def deduct(self, sats: int) -> BalanceBounds:
-        """Return the bounds that are left after a payment of these sats."""
-        return self._replace(limits={**self.limits, SATS: self.limits.get(SATS, 0) + sats})
+    def deduct(self, fee: int, token_output_sats: int) -> BalanceBounds:
+        """Return the bounds that are left after the wallet has split its coins."""
+        limits = {**self.limits, SATS: self.limits.get(SATS, 0) + fee + token_output_sats}
+        all_sats = None if self.all_sats is None else self.all_sats + fee
+        return self._replace(limits=limits, all_sats=all_sats)
 
 
 @dataclass(frozen=True)
@@ -48,12 +58,14 @@ class BalanceChange:
     - `sats`: the change of the spendable sats, which includes the two numbers below.
     - `fee`: the miners' fee.
     - `token_output_sats`: the sats that go into token outputs, of any owner. Negative if freed.
+    - `own_token_output_sats`: the part of those that is in the wallet's own token outputs.
     """
 
     tokens: Mapping[str, int]
     sats: int
     fee: int
     token_output_sats: int
+    own_token_output_sats: int
 
     @classmethod
     def from_drafts(
@@ -88,28 +100,33 @@ class BalanceChange:
     @classmethod
     def _from_outputs(cls, spent: Sequence[_Output], created: Sequence[_Output]) -> BalanceChange:
         tokens = Counter[str]()
-        sats = fee = token_output_sats = others_carriers = 0
+        sats = fee = own_carriers = others_carriers = 0
         for sign, outputs in (-1, spent), (1, created):
             for output in outputs:
                 fee -= sign * output.sats
                 if not output.charms:
                     sats += sign * output.sats if output.is_own else 0
                 elif output.is_own:
-                    token_output_sats += sign * output.sats
+                    own_carriers += sign * output.sats
                     tokens.update({name: sign * (n or 0) for name, n in output.charms.items()})
                 else:  # any further sats, such as an order's tip, are a payment
                     others_carriers += sign * min(output.sats, CARRIER)
         if others_carriers < 0:  # a closed coin's sats may return to its owner, not to this wallet
             paid_out = sum(each.sats for each in created if not (each.is_own or each.charms))
             # The wallet gets them if they enter its own token outputs, as after a cancelled order.
-            others_carriers = min(others_carriers + paid_out + max(token_output_sats, 0), 0)
-        token_output_sats += others_carriers
-        return cls({name: n for name, n in tokens.items() if n}, sats, fee, token_output_sats)
+            others_carriers = min(others_carriers + paid_out + max(own_carriers, 0), 0)
+        changed_tokens = {name: units for name, units in tokens.items() if units}
+        return cls(changed_tokens, sats, fee, own_carriers + others_carriers, own_carriers)
 
     @property
     def balances(self) -> dict[str, int]:
         """The change of each balance, with the spendable sats as `sats`."""
         return {**self.tokens, SATS: self.sats}
+
+    @property
+    def all_sats(self) -> int:
+        """The change of the spendable sats together with those in the wallet's token outputs."""
+        return self.sats + self.own_token_output_sats
 
     @property
     def transferred_sats(self) -> int:
@@ -138,6 +155,15 @@ class BalanceChange:
             error.details = {"token": name, "current": str(current), bound: str(abs(limit))}
             if bound == "quoted":
                 error.details = {**error.details, "direction": verb}
+            raise error
+        if bounds.all_sats is not None and self.all_sats < bounds.all_sats:
+            error = LimitMissed(
+                "StaleTip",
+                f"not sent: with a miners' fee of {amount(self.fee)}, this would cost "
+                f"{amount(bounds.all_sats - self.all_sats)} more than the card allows",
+                hint="check a new card, and send its terms",
+            )
+            error.details = {"token": SATS, "fee": str(self.fee)}
             raise error
 
 

@@ -171,19 +171,27 @@ class Flow:
         }
         newly_locked = _sum_amounts(part for part in self.made if part.locked)
         newly_locked.subtract(_sum_amounts(part for part in self.spent if part.locked))
+        locked_outputs = sum(part.locked for part in self.made)
+        locked_outputs -= sum(part.locked for part in self.spent)
+        carriers = CARRIER * locked_outputs if len(nets) == 1 else 0
         clauses = []
         for owner, net in nets.items():
             locked = -net & newly_locked if len(nets) == 1 else Counter[str]()
             paid = _format_amounts(-net - locked, tokens)
-            gained = _format_amounts(net, tokens, self._count_token_output_sats(owner))
+            token_output_sats = self._count_token_output_sats(owner)
+            gained = _format_amounts(net, tokens, token_output_sats)
+            # The sats that only carry an app's coin stand apart from the amount, as on a card.
+            if 0 < -carriers < net[SATS] and not token_output_sats:
+                gained = _format_amounts(net - Counter({SATS: -carriers}), tokens)
+                gained += f", and {amount(-carriers)} out of token outputs"
+            locked_text = _format_amounts(locked, tokens)
+            if 0 < carriers < locked[SATS]:
+                locked_text = _format_amounts(locked - Counter({SATS: carriers}), tokens)
+                locked_text += f", and {amount(carriers)} in token outputs"
             if paid and len(nets) == 1 and list(received_by.values()) == [paid]:
                 suffix = f", and got {gained}" if gained else ""
                 return f"{owner} paid {next(iter(received_by))} {paid}{suffix}"
-            amounts_by_verb = {
-                "paid": paid,
-                "locked": _format_amounts(locked, tokens),
-                "got": gained,
-            }
+            amounts_by_verb = {"paid": paid, "locked": locked_text, "got": gained}
             if phrases := [
                 f"{verb} {amounts}" for verb, amounts in amounts_by_verb.items() if amounts
             ]:

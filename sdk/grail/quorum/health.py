@@ -14,6 +14,7 @@ import anyio
 from grail.errors import GrailError
 from grail.node.node import ChainInfo, Node
 from grail.quorum.readiness import (
+    HALTED_HINT,
     Obstacle,
     ReadinessAnswers,
     ReadinessReport,
@@ -190,6 +191,8 @@ def _find_member_obstacle(
     report = answers.reports.get(key)
     if report is None or newest is None:
         return Obstacle.CATCHING_UP
+    if report.is_halted:
+        return Obstacle.HALTED
     if _count_missing_blocks(report, chain):
         return Obstacle.OTHER_BRANCH
     return find_obstacle(report, newest.epoch, newest.members)
@@ -216,6 +219,10 @@ def _describe_obstacle(
             return Problem(
                 f"{subject} on a branch that is at least as long as the node's chain",
                 _format_mining_hint(file, blocks),
+            )
+        case Obstacle.HALTED:
+            return Problem(
+                f"{subject} halted: a quorum has signed an invalid transaction", HALTED_HINT
             )
         case Obstacle.EXPELLED:
             return Problem(f"{subject} expelled", "only a roster change replaces an operator")

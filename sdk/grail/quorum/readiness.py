@@ -20,6 +20,16 @@ from grail.protocol.rounds.messages import BestHeader
 from grail.quorum.transport import Transport
 from grail.types import XOnlyKey
 
+HALTED_RULE = "AnchorContradicted"
+"""The refusal of an enclave that has found an invalid transaction with a quorum's signature."""
+
+HALTED_REASON = (
+    "operators have halted, because they found that a quorum has signed an invalid transaction, "
+    "such as an earlier theft"
+)
+
+HALTED_HINT = "start a new test network; on any other, replace these operators by a roster change"
+
 
 class Obstacle(StrEnum):
     """Why an operator cannot sign."""
@@ -30,6 +40,7 @@ class Obstacle(StrEnum):
     CUT_OFF = "cut off"
     OTHER_BRANCH = "on another branch"
     EXPELLED = "expelled"
+    HALTED = "halted"
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,6 +53,7 @@ class ReadinessReport:
     - `build`, `accepted_builds`: its own PCR0 if it reports one, and those of that roster.
     - `has_share`: whether it has its share of the group key, for the roster that decides now.
     - `best`: the tip of its heaviest chain.
+    - `is_halted`: whether it has raised its alarm, after which it signs only roster changes.
     """
 
     epoch: int | None
@@ -53,6 +65,7 @@ class ReadinessReport:
     has_share: bool = True
     best: BestHeader | None = None
     expelled: frozenset[XOnlyKey] = frozenset()
+    is_halted: bool = False
 
 
 @dataclass
@@ -136,6 +149,7 @@ def _build_report(status: Status, view: RosterShown | None) -> ReadinessReport |
         heard=frozenset(status.keys),
         has_share=not started_seats or started_seats[-1].index is None or started_seats[-1].begun,
         best=status.best,
+        is_halted=status.alarm is not None,
     )
     if view is None:
         return report

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from grail.errors import GrailError
+from grail.runtime.web_wording import advice
 from grail.storage import network_file
 from grail.storage.devnet_processes import ProcessState, read_manager, read_process_states
 from grail.storage.network_file import NetworkFile
@@ -90,6 +91,12 @@ def _has_less_free_space(folder: Path, limit: int) -> bool:
     return False
 
 
+_START_OPERATORS_HINT = advice(
+    "first {how}, to bring the operators back",
+    web="press Start under Operators (POST operators/NAME/start)",
+)
+
+
 def describe_stopped_processes(folder: Path, states: Mapping[str, ProcessState]) -> list[Problem]:
     """Return a problem for the dead processes among `states`, and one for the paused ones."""
     problems = []
@@ -100,6 +107,8 @@ def describe_stopped_processes(folder: Path, states: Mapping[str, ProcessState])
         else:  # only the manager can start processes
             hint = f'call devnet.restart("{dead_nodes[0]}") in the Python program that runs it'
             hint += ", and likewise for the others" * (len(dead_nodes) > 1)
+        if NODE_PROCESS not in dead_nodes:
+            hint = _START_OPERATORS_HINT.format(how=hint)
         problems.append(Problem(f"{format_subject(dead_nodes)} dead", hint))
     if paused_nodes := _list_nodes(name for name in states if states[name] == "paused"):
         hint = f"run {format_devnet_command(folder, 'resume', paused_nodes[0])}"

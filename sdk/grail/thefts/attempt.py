@@ -12,12 +12,22 @@ from dataclasses import dataclass, replace
 
 from grail.apps.zkbtc.peg_in import SETTLE
 from grail.bitcoin.network import REGTEST
+from grail.client.chain.stolen_funds import (
+    describe_theft,
+    format_funds,
+    is_destroyed,
+    is_void,
+    sum_funds,
+)
 from grail.client.deposits import PendingDeposit
-from grail.display import Cell, Html, Renderable, tag
+from grail.display import Cell, Html, Renderable, amount, tag
 from grail.draft.assembled import Assembled
 from grail.draft.draft import Purse
 from grail.errors import InvalidInput, NodeError
 from grail.node.node import VERIFY_REJECTED
+from grail.payments.balance_change import SATS
+from grail.payments.block_state import charms_at
+from grail.payments.hints import WAIT_FOR_BLOCK_HINT
 from grail.payments.keys import files
 from grail.payments.receipt import Receipt
 from grail.payments.records import Outgoing
@@ -25,11 +35,14 @@ from grail.payments.request_log import IT_WORKED, UNANSWERED, WAS_REFUSED
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.protocol.requests.frames import vote_frame
+from grail.quorum.readiness import HALTED_HINT, HALTED_REASON, HALTED_RULE
 from grail.thefts import gates, transactions
+from grail.thefts.app_drain import draft_app_drain, list_funded_coins
 from grail.thefts.gates import SILENT, GatePath
 from grail.thefts.operator_poll import build_log_entry, poll_operators
 from grail.user_input.short_repr import as_given
 from grail.wallet.account import Account
+from grail.wallet.coins import Coin
 from grail.wallet.names import Pool
 from grail.wallet.payee import HasScript
 
@@ -56,6 +69,7 @@ class Theft(Renderable):
     - `why`, `got`, `expected`: details of the first refusal
     - `receipt`: receipt of the theft, if a quorum agreed and the theft took place
     - `broken_rules`: the rules of apps and tokens that it breaks, also if nobody checked them
+    - `effect`: what was lost, and what the thief has gained, if it took place
     """
 
     what: str
@@ -66,6 +80,7 @@ class Theft(Renderable):
     expected: str = ""
     receipt: Receipt | None = None
     broken_rules: Sequence[str] = ()
+    effect: str = ""
 
     @property
     def succeeded(self) -> bool:
@@ -97,19 +112,22 @@ class Theft(Renderable):
             return f"{agreed} of {len(answers)} operators agreed"
         silent = answers.count(SILENT)
         if self.refused_by:
-            silence = f", and {silent} did not answer" if silent else ""
-            return f"refused by {len(self.refused_by)} of {len(answers)} operators{silence}"
+            others = f", and {agreed} agreed" if agreed else ""
+            others += f", and {silent} did not answer" if silent else ""
+            return f"refused by {len(self.refused_by)} of {len(answers)} operators{others}"
         if agreed:
             return f"{silent} of {len(answers)} operators did not answer, and {agreed} agreed"
         return "nobody answered"
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        if not self.rule:
-            return []
-        rows: list[Sequence[Cell]] = [("error", self.rule)]
-        details = (("reason", self.why), ("got", self.got), ("expected", self.expected))
-        rows += [(name, text) for name, text in details if text]
-        return rows
+        rows = {
+            "effect": self.effect,
+            "error": self.rule,
+            "reason": self.why,
+            "got": self.got,
+            "expected": self.expected,
+        }
+        return [(name, text) for name, text in rows.items() if text]
 
     @property
     def _path(self) -> GatePath:
@@ -167,53 +185,92 @@ async def steal(session: Session, thief: Account, loot: Loot, how: str = "") -> 
     await files.load_proving_key(session, session.apps.zkbtc, SETTLE)
     funding = Purse(session.usable(thief.script), thief.script, session.rate)
     if isinstance(loot, PendingDeposit):
-        title, assembled = _draft_deposit_theft(session, loot, funding, how)
+        title, assembled = _draft_deposit_theft(session, thief, loot, funding, how)
     elif isinstance(loot, HasScript):
         _check_variant(how, ())
         return await _attempt_unsigned_spend(session, thief, loot, funding)
+    elif (contract := session.labels.contract(loot)) == session.zkbtc:
+        _check_variant(how, ())
+        title, assembled = _draft_vault_theft(session, funding)
     else:
-        title, assembled = _draft_app_or_vault_theft(
-            session, session.labels.contract(loot), funding, how
+        title, assembled = _draft_app_theft(session, contract, funding, how)
+    theft = await _submit_theft_to_operators(session, thief, f"{thief.name} {title}", assembled)
+    _check_was_judged(theft)
+    return theft
+
+
+def _check_was_judged(theft: Theft) -> None:
+    """Raise `InvalidInput` if the operators would have refused an honest call as well."""
+    rules = set() if theft.succeeded else set(theft.answers.values())
+    if HALTED_RULE in rules:
+        raise InvalidInput(f"this theft was not checked: {HALTED_REASON}", hint=HALTED_HINT)
+    if "ParentUnsafe" in rules:
+        raise InvalidInput(
+            "the theft's coins need a block first, as they would for an honest call",
+            hint=WAIT_FOR_BLOCK_HINT,
         )
-    return await _submit_theft_to_operators(session, thief, f"{thief.name} {title}", assembled)
 
 
-def _draft_app_or_vault_theft(
+def _draft_vault_theft(session: Session, funding: Purse) -> tuple[str, Assembled]:
+    if not (vault := session.vault()):
+        raise InvalidInput(
+            "nothing to steal: the vault is empty", hint="make a deposit, and peg it in first"
+        )
+    assembled = transactions.draft_vault_drain(
+        session.context(), session.apps.zkbtc, vault, funding
+    )
+    return "tries to take the vault's bitcoin without burning zkBTC", assembled
+
+
+def _draft_app_theft(
     session: Session, contract: Contract, funding: Purse, variant: str
 ) -> tuple[str, Assembled]:
-    context = session.context()
-    if contract == session.zkbtc:
-        _check_variant(variant, ())
-        assembled = transactions.draft_vault_drain(
-            context, session.apps.zkbtc, session.vault(), funding
-        )
-        return "tries to take the vault's bitcoin without burning zkBTC", assembled
     _check_variant(variant, (NO_PROOF,))
-    app_coins = session.ledger.holders(contract.nft)
-    if not app_coins:
+    ledger, labels = session.ledger, session.labels
+    name = labels.show(contract.token)
+    if is_destroyed(session, contract):
+        raise InvalidInput(f"a theft has already destroyed {name}", hint="try another app")
+    if not ledger.holders(contract.nft):
         raise InvalidInput(
-            "this app is not deployed on this network",
-            hint="pass a pool or an app: mallory.steal(pool)",
+            f"{name} is not an app on this network", hint="choose a pool or another app"
         )
-    name = session.labels.show(contract.token)
-    assembled = transactions.draft_app_drain(
-        context, contract, app_coins[0], funding, proof=variant != NO_PROOF
+    if not (funded_coins := list_funded_coins(ledger, contract)):
+        raise InvalidInput(
+            f"nothing to steal: {name} holds no tokens and no sats",
+            hint="pay into the app first, or try an exchange or zkBTC's vault",
+        )
+    assembled = draft_app_drain(
+        session.context(), ledger, contract, funding, proof=variant != NO_PROOF
     )
+    spent = {spend.coin.outpoint for spend in assembled.spends}
+    funds = sum_funds((coin for coin in funded_coins if coin.outpoint in spent), labels)
+    if all(coin.outpoint in spent for coin in funded_coins):
+        kinds = dict.fromkeys("sats" if token == SATS else "tokens" for token in funds)
+        loot = f"all {' and '.join(kinds)} of {name}"
+    else:
+        loot = f"{format_funds(funds, labels)} from {name}"
     proof_text = "an invalid proof" if assembled.spell and assembled.spell.proofs else "no proof"
-    funds = "tokens" if transactions.select_tokens(app_coins[0]) else "sats"
-    return f"tries to take all {funds} of {name} with {proof_text}", assembled
+    return f"tries to take {loot} with {proof_text}", assembled
 
 
 def _draft_deposit_theft(
-    session: Session, pending: PendingDeposit, funding: Purse, variant: str
+    session: Session, thief: Account, pending: PendingDeposit, funding: Purse, variant: str
 ) -> tuple[str, Assembled]:
     _check_variant(variant, (HALF,))
+    pending.check_network(session.network)
     context = session.context()
     app = session.apps.zkbtc
     deposit = pending.deposit
+    if deposit.terms.owner_script == thief.script:
+        raise InvalidInput(
+            f"this deposit belongs to {thief.name}, so taking it is not a theft",
+            hint="try it with another wallet",
+        )
     coin = session.ledger.coin(pending.coin.outpoint)
     if coin is None:
         raise InvalidInput("this deposit is gone: it became zkBTC, or its owner took it back")
+    # Operators would refuse even an honest peg-in of any other deposit.
+    replace(pending, coin=coin, tip=session.ledger.height).check_served(context.height)
     if variant == HALF:
         assembled = transactions.draft_skimmed_peg_in(context, app, deposit, coin, funding)
         return "tries to steal half of a deposit's zkBTC", assembled
@@ -251,6 +308,9 @@ async def _submit_theft_to_operators(
         receipt = await session.submit(job)
     broken_rules = transactions.list_broken_rules(assembled)
     theft = Theft(title, answers, scope.quorum, receipt=receipt, broken_rules=broken_rules)
+    if receipt is not None:
+        await session.refresh()
+        theft = replace(theft, effect=_describe_effect(session, thief, assembled))
     if first := next(iter(replies.refusals.values()), None):
         why, got, expected = map(session.labels.named, (first.message, first.got, first.expected))
         theft = replace(theft, why=why, got=got, expected=expected)
@@ -266,6 +326,32 @@ async def _submit_theft_to_operators(
     return theft
 
 
+def _describe_effect(session: Session, thief: Account, assembled: Assembled) -> str:
+    """Say what a published theft has taken, what the thief has of it, and what is void."""
+    tx, labels = assembled.tx, session.labels
+    spent = [spend.coin for spend in assembled.spends]
+    made = [
+        Coin(tx.outpoint(index), output, charms_at(session, tx.outpoint(index)))
+        for index, output in enumerate(tx.outputs)
+    ]
+    own_spent = [coin for coin in spent if coin.output.script == thief.script]
+    own_made = [coin for coin in made if coin.output.script == thief.script]
+    gained = sum_funds(own_made, labels) - sum_funds(own_spent, labels)
+    own_fee = assembled.fee if own_spent else 0  # a deposit pays the fee of its own peg-in
+    gained[SATS] = sum(c.sats for c in own_made) - sum(c.sats for c in own_spent) + own_fee
+    losses = describe_theft(session, tx)
+    fee_text = f", and paid a fee of {amount(own_fee)}" if own_fee else ""
+    gains = f"{thief.name} got {format_funds(+gained, labels) or 'nothing'}{fee_text}"
+    effect = "; ".join(filter(None, (losses, gains))) + "."
+    verdict = session.ledger.verdict(tx.txid)
+    if verdict is not None and is_void(verdict) and assembled.spell and any(assembled.spell.outs):
+        effect += (
+            " Wallets check the rules too, and treat this transaction's tokens and states as void:"
+            " nobody has them now."
+        )
+    return effect
+
+
 async def _attempt_unsigned_spend(
     session: Session, thief: Account, owner: HasScript, funding: Purse
 ) -> Theft:
@@ -273,6 +359,11 @@ async def _attempt_unsigned_spend(
 
     Raises `NodeError` if the node fails, or rejects the transaction for another reason.
     """
+    if owner.script == thief.script:
+        raise InvalidInput(
+            f"these coins belong to {thief.name}, so taking them is not a theft",
+            hint="try it with another wallet",
+        )
     plain_coins = [coin for coin in session.usable(owner.script) if not coin.charms]
     if not plain_coins:
         raise InvalidInput("nothing to steal: this wallet has no coin without tokens")

@@ -13,14 +13,12 @@ from dataclasses import replace
 
 from grail.apps.zkbtc.deposit import Deposit
 from grail.apps.zkbtc.peg_in import SETTLE, draft_peg_in
-from grail.bitcoin.script import dust_limit
 from grail.contract.circuits.compiler import CompiledApp
 from grail.draft.assembled import Act, Assembled, Context
 from grail.draft.draft import CARRIER, Draft, Purse
-from grail.errors import InvalidInput, SpellIncorrect, Unsatisfied
+from grail.errors import SpellIncorrect, Unsatisfied
 from grail.protocol.charms import rules
-from grail.protocol.charms.app import TOKEN, App, Contract, Data
-from grail.protocol.charms.fact_list import Action
+from grail.protocol.charms.app import App, Contract
 from grail.protocol.charms.public_inputs import Inputs
 from grail.protocol.charms.rules import CheckedTx
 from grail.protocol.charms.spell import PROOF_SIZE, ContractProof, Spell
@@ -33,70 +31,17 @@ VAULT_REMAINDER = 100_000
 """Number of sats that a thief leaves in the vault, which holds the bitcoin behind zkBTC."""
 
 
-def draft_app_drain(
-    context: Context, contract: Contract, coin: Coin, funding: Purse, *, proof: bool = True
-) -> Assembled:
-    """Take all tokens in an app's main UTXO, or its sats if it has no tokens.
-
-    With `proof`, the transaction pretends to be an action of the app, and has an invalid proof.
-    Without `proof`, or if the transaction fits no action, it has no proof.
-    """
-    tokens = select_tokens(coin)
-    sats = 0 if tokens else coin.sats - CARRIER
-    if not tokens and sats < dust_limit(funding.keep_at):
-        raise InvalidInput(
-            f"nothing to steal: this app's main UTXO holds no tokens, and only {sats:,} sats",
-            hint="pay into the app first, or try it on an exchange or on net.zkbtc",
-        )
-    draft = Draft(context)
-    draft.locktime = context.height - 1  # an action that reads the height needs one
-    draft.spend_guarded(contract, coin)
-    draft.pay_guard(contract, coin.sats - sats, {contract.nft: coin.charms[contract.nft]})
-    draft.pay(funding.keep_at, sats or CARRIER, tokens)
-    draft.fund(replace(funding, rate=2 * funding.rate))  # the proof makes the transaction larger
-    assembled = draft.assemble()
-    actions = context.bundles[contract.vk].actions.values() if proof else ()
-    disguises = (_disguise_as_action(assembled, contract, action) for action in actions)
-    return next(filter(_is_valid_without_proofs, disguises), assembled)
-
-
-def select_tokens(coin: Coin) -> dict[App, Data]:
-    """Return a coin's tokens, without the states of apps."""
-    return {app: units for app, units in coin.charms.items() if app.tag == TOKEN}
-
-
-def _disguise_as_action(assembled: Assembled, contract: Contract, action: Action) -> Assembled:
-    """Make the transaction claim to execute an action. The proof consists of zeros."""
-    spell = _get_spell(assembled)
-    # Input 0 is the app's coin, and the thief's own coins follow.
-    inputs = Inputs(args=(0,) * action.args, signers=(1,) * action.signers)
-    x = {contract: inputs} if action.args or action.signers else {}
-    proof = ContractProof(spell.contracts.index(contract), action.number, bytes(PROOF_SIZE))
-    return assembled.with_spell(replace(spell, proofs=(proof,), x=x))
-
-
-def _is_valid_without_proofs(assembled: Assembled) -> bool:
-    try:
-        assembled.check_unproven()
-    except SpellIncorrect:
-        return False
-    return True
-
-
 def draft_vault_drain(
     context: Context, app: CompiledApp, vault: Sequence[Coin], funding: Purse
 ) -> Assembled:
-    """Take all but `VAULT_REMAINDER` sats of the vault's largest coin, without burning zkBTC."""
-    coin = max(vault, key=lambda candidate: candidate.sats, default=None)
-    if coin is None or coin.sats <= 2 * VAULT_REMAINDER:
-        raise InvalidInput(
-            f"nothing to steal: no vault coin has more than {2 * VAULT_REMAINDER:,} sats",
-            hint="bring bitcoin into the vault first: alice.deposit, then alice.peg_in",
-        )
+    """Take the vault's largest coin without burning zkBTC. A large one keeps `VAULT_REMAINDER`."""
+    coin = max(vault, key=lambda candidate: candidate.sats)
+    remainder = VAULT_REMAINDER if coin.sats > 2 * VAULT_REMAINDER else 0
     draft = Draft(context)
     draft.spend_guarded(context.zkbtc, coin)
-    draft.pay_guard(context.zkbtc, VAULT_REMAINDER)
-    draft.pay(funding.keep_at, coin.sats - VAULT_REMAINDER)
+    if remainder:
+        draft.pay_guard(context.zkbtc, remainder)
+    draft.pay(funding.keep_at, coin.sats - remainder)
     draft.act(Act(context.zkbtc, app, SETTLE))
     draft.fund(funding)
     return prove_ignoring_rules(draft.assemble())

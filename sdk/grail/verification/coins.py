@@ -11,6 +11,7 @@ from grail.contract.audit.leaf_classes import get_leaf_classes
 from grail.contract.datatypes.composites.packed import find_mutable_record
 from grail.contract.datatypes.values import Number
 from grail.verification import loops, numbers, stored
+from grail.verification.balances import SymbolicBalances
 from grail.verification.containers import SymbolicSequence, resolve_index, resolve_slice
 from grail.verification.maps import SymbolicMap
 from grail.verification.model import CoinRecord, get_current_run
@@ -95,7 +96,7 @@ class SymbolicCoin(Modelled):
         self.held = model.classes[self.kind]
         self._types = model.types[self.kind]
         self._fields = {**record.fields}
-        self.units = list(map(Num, record.holds))
+        self.units = SymbolicBalances(model, record.holds, self._tables)
         list_fields = model.chain.plain.kinds[self.kind].lists
         self._lists = {name: field.of.names for name, field in list_fields.items()}
         self._cells: dict[str, SymbolicListField] = {}
@@ -163,12 +164,12 @@ class SymbolicCoin(Modelled):
         fields = {**self._fields}
         for name, cells in self._cells.items():
             fields.update(zip(self._lists[name], cells.rows, strict=True))
-        holds = tuple(amount.term for amount in self.units)
+        holds = self.units.list_amounts()
         return CoinRecord(self.kind, {name: fields[name] for name in self._types}, holds)
 
     def holds(self, token: object) -> Any:
-        index = self._model.resolve_token_index(token)
-        return stored.decode_value(Number, (self.units[index].term,))
+        key = self._model.resolve_token_key(token)
+        return stored.decode_value(Number, (self.units[key].term,))
 
     def truth(self) -> Term:
         return t.TRUE

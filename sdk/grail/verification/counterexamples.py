@@ -6,21 +6,24 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from itertools import islice, product
+from itertools import combinations, islice, product
 from typing import Any, cast
 
 from grail.contract.app_class.call import DEPLOY, STATE
+from grail.contract.app_class.utxo_classes import SATS
 from grail.contract.audit import invariant
 from grail.contract.audit.leaf_classes import get_leaf_classes
-from grail.contract.audit.named_values import KEYS, OWNERS
+from grail.contract.audit.named_values import FURTHER_CALLEES, KEYS, OWNERS
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import (
     AuditState,
     InitialEntries,
+    ScriptedReply,
     StepInput,
     StepRejected,
     StepResult,
 )
+from grail.contract.datatypes.declarations.app_values import AppId
 from grail.contract.datatypes.signed.keys import PublicKey
 from grail.contract.datatypes.values import OracleKey, Owner, Token
 from grail.contract.reflection import source
@@ -36,6 +39,7 @@ from grail.verification.smt import solver
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
 from grail.verification.steps import SymbolicStep, list_invariant_paths, translate_invariant
+from grail.verification.values import SymbolicId
 
 MAX_QUERIES = 150
 """The budget of solver queries for one invariant, with an effort of 1."""
@@ -80,7 +84,10 @@ def shrink_counterexample(
     chain: AuditChain, rule: invariant.Invariant, steps: Sequence[StepInput]
 ) -> list[StepInput] | None:
     """Drop needless steps. Return None unless the undelayed calls break the invariant."""
-    sequence = [StepInput(step.sender, step.action, step.args, step.blocks) for step in steps]
+    sequence = [
+        StepInput(step.sender, step.action, step.args, step.blocks, replies=step.replies)
+        for step in steps
+    ]
     if not find_violation(chain, rule, sequence):
         return None
     for index in range(len(sequence) - 2, 0, -1):
@@ -92,10 +99,34 @@ def shrink_counterexample(
 
 
 def _restrict_to_known_ids(chain: AuditChain, type_: Any, row: Terms) -> None:
-    ids = {Owner: OWNERS, Token: chain.tokens, OracleKey: chain.keys, PublicKey: KEYS}
+    ids: dict[type, Sequence[int]] = {
+        Owner: OWNERS,
+        Token: chain.tokens,
+        OracleKey: chain.keys,
+        PublicKey: KEYS,
+    }
     for leaf, term in zip(get_leaf_classes(type_).values(), row, strict=True):
-        if ids.get(leaf) and term.op == "variable":
-            require_fact(t.or_(*(t.equal(term, t.integer(known_id)) for known_id in ids[leaf])))
+        known_ids = ids.get(leaf)
+        if issubclass(leaf, AppId):
+            known_ids = (*chain.plain.more_tokens, *FURTHER_CALLEES)
+        if known_ids and term.op == "variable":
+            require_fact(t.or_(*(t.equal(term, t.integer(known_id)) for known_id in known_ids)))
+
+
+def _restrict_to_real_callees(chain: AuditChain, tx: TermCall) -> None:
+    """Require replies that `callee_classes` can write, and a simulation can run."""
+    for first, second in combinations(tx.interface_calls, 2):  # an app acts once in a transaction
+        require_fact(t.not_(t.equal(first.app.term, second.app.term)))
+    for call in tx.interface_calls:
+        for type_, row in zip(call.signature.results, call.reply.results, strict=True):
+            _restrict_to_known_ids(chain, type_, row)
+        for token, gain in zip(call.tokens, call.reply.gains, strict=True):
+            require_fact(t.at_most(gain, t.integer(MAX_SATS if token is SATS else MAX_UNITS)))
+            if (
+                isinstance(token, SymbolicId) and token.term.op != "int"
+            ):  # the audit counts only these
+                is_known = (t.equal(token.term, t.integer(known)) for known in chain.tokens)
+                require_fact(t.or_(*is_known))
 
 
 def _make_wait_variable(index: int) -> Term:
@@ -126,6 +157,7 @@ def _run_sequence(proof: Induction, actions: Sequence[str]) -> tuple[list[TermCa
         calls.append(tx)
         state = tx.state
         _restrict_to_known_ids(chain, Owner, (tx.sender_term,))
+        _restrict_to_real_callees(chain, tx)
         for name, parameter in tx.parameters.items():
             for pair in zip(parameter.types, tx.rows[name], strict=True):
                 _restrict_to_known_ids(chain, *pair)
@@ -160,9 +192,15 @@ def concretize_call(tx: TermCall, example: Mapping[Term, int], height: int) -> S
     for name, parameter in tx.parameters.items():
         numbers = map(partial(read_stored_number, example=example), parameter.types, tx.rows[name])
         arguments[name] = parameter.from_numbers(list(numbers), height)
-    return StepInput(
-        chain.decode_value(Owner, example.get(tx.sender_term, OWNERS[0])), tx.name, arguments
-    )
+    replies = []
+    for call in tx.interface_calls:
+        gains = (example.get(gain, 0) for gain in call.reply.gains)
+        results = map(
+            partial(read_stored_number, example=example), call.signature.results, call.reply.results
+        )
+        replies.append(ScriptedReply(tuple(gains), tuple(results)))
+    sender = chain.decode_value(Owner, example.get(tx.sender_term, OWNERS[0]))
+    return StepInput(sender, tx.name, arguments, replies=replies)
 
 
 def _concretize_steps(

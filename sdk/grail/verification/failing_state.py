@@ -12,11 +12,13 @@ from grail.contract.audit.leaf_classes import get_leaf_classes
 from grail.contract.datatypes import values
 from grail.contract.datatypes.composites.enums import Choice
 from grail.contract.datatypes.composites.packed import Packed
+from grail.contract.datatypes.declarations.app_values import AppId
 from grail.errors import GrailError
 from grail.verification.arguments import ListParameter, build_parameters
 from grail.verification.induction import Induction, ProofFailure, split_cases
+from grail.verification.interface_calls import SymbolicInterfaceCall
 from grail.verification.maps import KeySearch
-from grail.verification.model import GOT
+from grail.verification.model import GOT, OTHER_BALANCES
 from grail.verification.smt import solver
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
@@ -42,6 +44,7 @@ def explain_failure(
     relevant = _select_relevant_terms(violation, failure.conditions, proof.state.main_utxo.cells)
     looped_columns = {term.data for term in relevant if term.free}
     formatter = _TermFormatter(proof, action, example)
+    formatter.add_replies(failure.calls)
     state = {}
     for term, number in example.items():
         is_looped = term.data in looped_columns and formatter.is_stored_entry(term)
@@ -157,6 +160,13 @@ class _TermFormatter:
             if isinstance(parameter, ListParameter):
                 self._names[variables[0]] = f"len({name})"
 
+    def add_replies(self, calls: Iterable[SymbolicInterfaceCall]) -> None:
+        """Name what the callees give and return."""
+        for call in calls:
+            self._names.update(list(call.iter_labels(self._names)))
+            results = (term for row in call.reply.results for term in row)
+            self._types.update(zip(results, _list_leaves(call.signature.results), strict=True))
+
     def _add_columns(self, name: str | int) -> None:
         model = self._model
         presence, *columns = self._tables[name].columns
@@ -167,6 +177,8 @@ class _TermFormatter:
             paths[: len(leaves)] = _list_paths(model.classes[name], model.types[name])
         elif name == GOT:
             paths = [f"[{index}]" for index in range(len(columns))]
+        elif name == OTHER_BALANCES:
+            pass
         elif model.maps[name].shape.is_set:
             self._columns[columns.pop()] = _Column(name, None, values.Condition)
         else:
@@ -182,10 +194,12 @@ class _TermFormatter:
         return bool(self._example.get(presence(*term.args)))
 
     def is_implied(self, term: Term) -> bool:
-        """Return whether a term only says that a coin exists which the action takes."""
+        """Return whether a term only says that a balance or a coin of the action exists."""
         if not _is_entry(term):
             return False
         table, path, _ = self._columns[term.data]
+        if table == OTHER_BALANCES:
+            return path is None
         is_argument = term.args[0].op == "variable" and term.args[0].data.endswith(".serial")
         return isinstance(table, int) and path is None and is_argument
 
@@ -196,8 +210,12 @@ class _TermFormatter:
         return self._format_constant(self._types.get(term, values.Number), self._example[term])
 
     def _format_constant(self, leaf: Any, number: int) -> str:
-        if leaf is values.Owner and not number:
+        if issubclass(leaf, values.Owner | AppId) and not number:
             return "NOBODY"
+        if issubclass(leaf, AppId) and number == self._model.chain.token:
+            return "self"
+        if issubclass(leaf, AppId) and t.integer(number) in self._names:
+            return f"the app that mints {self._names[t.integer(number)]}"
         if leaf is values.Token and t.integer(number) in self._names:
             return self._names[t.integer(number)]
         if issubclass(leaf, Choice | values.Condition | values.Text):
@@ -219,6 +237,9 @@ class _TermFormatter:
         keys = list(map(self._format_key, self._tables[table].keys, self._name_keys(term)))
         if table == GOT:
             return f"{GOT}({keys[0]}){path}"
+        if table == OTHER_BALANCES:
+            is_app = issubclass(self._types.get(term.args[0], values.Token), AppId)
+            return f"self.holds({keys[0]}{'.token' * is_app})"
         if isinstance(table, str):
             numbers = [self._example[key] for key in term.args]
             return self._format_map_entry(table, map(FailingValue, numbers, keys), path)

@@ -32,6 +32,17 @@ from grail.verification.values import id_term
 GOT = "step.has_got"
 """The name of the table with what each owner has got so far."""
 
+OTHER_BALANCES = "self.holds"
+"""The name of the table with the main UTXO's amounts of tokens that no `Token` field names.
+
+Only an app with app values has it.
+"""
+
+type Tables = dict[str | int, SymbolicTable]
+
+type TokenKey = int | Term
+"""A token's place in `holds`; or the token itself, if it is one of `OTHER_BALANCES`."""
+
 _ANY = range(-1 << 600, 1 << 600)  # terms take such limits as none
 
 
@@ -90,6 +101,12 @@ class Model:
             limits = _compute_ranges({f".{name}": type_ for name, type_ in types.items()})
             limits |= dict.fromkeys(self._holds, AMOUNTS)
             self.empty[kind] = SymbolicTable((Number,), limits, (t.ZERO,) * len(limits))
+        self.token_keys: list[TokenKey] = list(range(len(chain.units)))
+        """The key of each place in `holds`."""
+        if chain.layout.is_open:
+            self.empty[OTHER_BALANCES] = SymbolicTable((Token,), {"": AMOUNTS}, (t.ZERO,))
+            for token in chain.plain.more_tokens:
+                self.token_keys[chain.get_token_index(token)] = t.integer(token)
         self.doubled = reach.doubled(chain.plain)
         self.trees: dict[object, Any] = {}
         """The source of the functions that have been read."""
@@ -123,9 +140,16 @@ class Model:
                 tables[key] = table.with_any_rows(self.classes[key].__name__, last_serial)
             elif key == GOT:
                 tables[key] = table.with_any_rows(GOT)
+            elif key == OTHER_BALANCES:
+                tables[key] = table.with_any_rows(f"{name}.holds")
             else:
                 tables[key] = table.with_any_rows(f"{name}.{key}")
-        holds = tuple(t.variable(name + suffix, AMOUNTS) for suffix in self._holds)
+        holds = tuple(
+            tables[OTHER_BALANCES].row((key,))[1]
+            if isinstance(key, Term)
+            else t.variable(name + suffix, AMOUNTS)
+            for key, suffix in zip(self.token_keys, self._holds, strict=True)
+        )
         return SymbolicState(CoinRecord(0, fields, holds), tables)
 
     def build_undeployed_state(self, chosen: SymbolicState, height: Term) -> SymbolicState:
@@ -145,7 +169,7 @@ class Model:
         fields = dict(zip(types, stored.split(types.values(), row), strict=True))
         return CoinRecord(kind, fields | {"serial": serial}, row[-len(self.zero_amounts) :])
 
-    def resolve_token_index(self, token: object) -> int:
+    def resolve_token_key(self, token: object) -> TokenKey:
         """Branch on the place of a token in `holds`. Refuses a token that the app lacks."""
         if token is SATS:
             return len(self.zero_amounts) - 1
@@ -154,12 +178,15 @@ class Model:
             for index, candidate in enumerate(self.chain.tokens, 1)
             if candidate not in self.chain.plain.more_tokens
         ]
-        if self.chain.layout.holds_own or current().in_invariant:
+        layout = self.chain.layout
+        if layout.holds_own or layout.is_open or current().in_invariant:
             places.append((0, self.chain.token))
         for index, candidate in places:
             if decide(t.equal(id_term(Token, token), t.integer(candidate))):
                 return index
-        if self.chain.layout.any_token:  # the app may accept it
+        if layout.is_open:
+            return id_term(Token, token)
+        if layout.any_token:  # the app may accept it
             raise Unreadable("a token that no field names")
         raise Refused
 

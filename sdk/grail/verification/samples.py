@@ -5,19 +5,21 @@ from __future__ import annotations
 import math
 import operator
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import product
 
 from grail.contract.app_class.call import DEPLOY
-from grail.contract.audit.steps import AuditState, StepInput
+from grail.contract.audit.steps import AuditState, StepInput, StepResult
+from grail.contract.execution.plain.around import InterfaceCall
 from grail.contract.execution.plain.coins import Coin
 from grail.verification import stored
 from grail.verification.arguments import build_parameters
 from grail.verification.calls import make_sender_variable
 from grail.verification.induction import BLOCKS, HEIGHT, WAITING, Induction, StepPath
+from grail.verification.interface_calls import ReplyVariables, make_call_name
 from grail.verification.maps import KeySearch
-from grail.verification.model import GOT, Model, SymbolicState
+from grail.verification.model import GOT, OTHER_BALANCES, Model, SymbolicState
 from grail.verification.paths import Unreadable
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term
@@ -123,6 +125,9 @@ def _flatten_tables(model: Model, state: AuditState) -> dict[str | int, dict[Row
     for coin in state.coins:
         tables[coin.kind][model.chain.get_serial(coin),] = 1, *_flatten_coin(model, coin)
     tables[GOT] = {(int(owner),): (1, *got) for owner, got in state.net_flows.items()}
+    for token, amount in zip(model.token_keys, state.main_utxo.holds, strict=True):
+        if isinstance(token, Term):
+            tables[OTHER_BALANCES][token.data,] = 1, amount
     return tables
 
 
@@ -153,12 +158,24 @@ def build_evaluator(
     return values
 
 
+def _assign_replies(values: TermEvaluator, calls: Sequence[InterfaceCall]) -> None:
+    for position, (_, request, reply) in enumerate(calls):
+        signature = request.signature
+        name = make_call_name(position)
+        variables = ReplyVariables.from_signature(name, signature, len(request.least))
+        values.assign(variables.gains, (reply.gets.get(token, 0) for token in request.least))
+        results = (term for row in variables.results for term in row)
+        values.assign(results, stored.flatten(signature.results, reply.results))
+
+
 def _matches_state(
     model: Model, values: TermEvaluator, state: SymbolicState, real: AuditState
 ) -> bool:
     if tuple(map(values, state.main_utxo.cells)) != _flatten_coin(model, real.main_utxo):
         return False
     for name, rows in _flatten_tables(model, real).items():
+        if name == OTHER_BALANCES:  # the main UTXO's cells have its rows
+            continue
         table = state.tables[name]
         columns = [values.columns[column] for column in table.columns]
         keys = [key for key, is_present in columns[0].items() if is_present] if columns else []
@@ -182,11 +199,12 @@ def _find_matching_path(
 
 
 def evaluate_invariants(
-    proof: Induction, state: AuditState, step: StepInput, after: AuditState
+    proof: Induction, state: AuditState, step: StepInput, outcome: StepResult
 ) -> Iterator[tuple[str, bool]]:
     """Yield what the model says of each invariant for a real step. Raises `ModelMismatch`."""
     chain = proof.model.chain
     action = step.action
+    after = outcome.state
     was = state if action == DEPLOY else chain.get_visible_state(state)
     now = chain.get_visible_state(after)
     if was is not state:
@@ -201,6 +219,7 @@ def evaluate_invariants(
         if action in proof.unreadable:
             return
         values = build_evaluator(proof, was if action else state, step, was, now, after)
+        _assign_replies(values, outcome.interface_calls)
         if action:
             _find_matching_path(proof, values, proof.step_paths(action, True), after)
         if action == DEPLOY:

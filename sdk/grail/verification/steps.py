@@ -177,7 +177,10 @@ class SymbolicStep(StateOnly):
         )
 
     def do_gets(self, who: object, token: object) -> Num:
-        return self.do_flows(who)[get_current_run().model.resolve_token_index(token)]
+        key = get_current_run().model.resolve_token_key(token)
+        owner = None if who is None else id_term(Owner, who)
+        tx = self._call
+        return Num(tx.compute_flow(owner, key) if tx and owner else t.ZERO, NumberKind.PLAIN)
 
     def do_events(self, name: object) -> list[Namespace]:
         if type(name) is str:

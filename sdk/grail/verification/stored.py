@@ -12,7 +12,6 @@ from grail.contract.audit.leaf_classes import flatten_row, get_leaf_classes
 from grail.contract.datatypes import values
 from grail.contract.datatypes.composites.enums import Choice
 from grail.contract.datatypes.composites.packed import Packed, find_mutable_record
-from grail.contract.datatypes.declarations.app_values import AppId
 from grail.contract.datatypes.declarations.stored_names import get_stored_type_name
 from grail.contract.language.texts import MAX_TEXT
 from grail.runtime.code_origin import (
@@ -110,8 +109,6 @@ def decode_value(type_: Any, row: Terms) -> Any:
     if type_ in {values.Number, values.Wide, values.Signed}:
         kind = NumberKind.SIGNED if type_ is values.Signed else NumberKind.UNSIGNED
         return Num(first, NumberKind.PLAIN if is_plain else kind)
-    if issubclass(type_, AppId):
-        raise Unreadable("another app")
     if not issubclass(type_, values.Id) or find_origin(type_.__module__) not in OURS:
         raise Unreadable(f"a value of the type {type_.__name__}")
     return SymbolicId(first, type_)

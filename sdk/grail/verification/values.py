@@ -14,6 +14,7 @@ from grail.contract.app_class.utxo_classes import Sats
 from grail.contract.audit.vacuity.names import ActionName
 from grail.contract.datatypes.abi.scalars import Digest
 from grail.contract.datatypes.bytes32.traced import Bytes32
+from grail.contract.datatypes.declarations.app_values import AppId
 from grail.contract.datatypes.maps.hashes import Hash, Note
 from grail.contract.datatypes.values import NOBODY, Owner, Text, text_number
 from grail.contract.language.texts import MAX_LONG_TEXT
@@ -37,7 +38,7 @@ from grail.verification.smt.terms import Term
 
 @dataclass(eq=False)
 class SymbolicId:
-    """An owner, a token, a key, a hash or a text. `type` is the compiler's class for it."""
+    """An owner, a token, an app, a key, a hash or a text. `type` is the compiler's class."""
 
     term: Term
     type: Any
@@ -178,6 +179,11 @@ def id_term(type_: type, value: object) -> Term:
         value.type is type_ or (is_text and issubclass(value.type, Text))
     ):
         return value.term
+    if issubclass(type_, AppId):
+        if isinstance(value, SymbolicId) and issubclass(value.type, AppId):
+            return value.term
+        if value is NOBODY:
+            return t.ZERO
     if type_ is Owner and (value is NOBODY or isinstance(value, Modelled)):
         return value.as_owner() if isinstance(value, Modelled) else t.ZERO
     if is_text and (type(value) is str or type(value) is ActionName):

@@ -15,7 +15,7 @@ from grail.errors import GrailError, Unavailable
 from grail.markup import card
 from grail.payments.session import Session
 from grail.protocol.requests.frames import ROSTER_VIEW, Frame
-from grail.quorum.readiness import fetch_readiness, find_obstacle
+from grail.quorum.readiness import HALTED_REASON, ReadinessReport, fetch_readiness, find_obstacle
 from grail.types import XOnlyKey
 from grail.views.replicas import (
     OperatorCluster,
@@ -69,6 +69,8 @@ class OperatorsView(Table):
         else:
             failures = "failure" if self.margin == 1 else "failures"
             lines.append(f"The quorum survives {self.margin} more operator {failures}.")
+        if halted_count := sum(cluster.is_halted for cluster in self.clusters):
+            lines.append(f"{halted_count} of the {HALTED_REASON}. A restart does not help.")
         if self.margin >= 0:
             lines.append(self._describe_zone_loss())
         if any(cluster.is_failing_over for cluster in self.clusters):
@@ -189,7 +191,7 @@ async def fetch_operators(
         }
     else:
         reachable = await probe_operators(session)
-    keys_without_share = await _find_keys_without_share(session, reachable)
+    reports = await _fetch_reports(session, reachable)
     known_replicas = await _read_replicas(session, source)
     listed_zones = {operator.key: operator.zones for operator in session.file.operators}
 
@@ -205,18 +207,17 @@ async def fetch_operators(
             answers,
             is_cut_off=member is not None and member.cut_off,
             is_expelled=member is not None and member.guilty,
-            lacks_share=key in keys_without_share,
+            lacks_share=key in reports and _lacks_share(session, reports[key]),
+            is_halted=key in reports and reports[key].is_halted,
         )
         clusters.append(cluster)
     return OperatorsView(tuple(clusters), chain_roster.quorum), roster
 
 
-async def _find_keys_without_share(
+async def _fetch_reports(
     session: Session, reachable: Mapping[str, bool]
-) -> set[XOnlyKey]:
-    """Return the members that answer, but cannot use a share of the present roster's key yet."""
-    if session.configuration.attesting is None:  # such enclaves get their shares at the start
-        return set()
+) -> Mapping[XOnlyKey, ReadinessReport]:
+    """Return what the members that answer know about themselves."""
     roster = session.context().roster
     ranks = {
         key: rank
@@ -226,11 +227,14 @@ async def _find_keys_without_share(
     answers = await fetch_readiness(
         session.ranked(roster.keys), ranks, session.limits.answer, with_heartbeats=False
     )
-    return {
-        key
-        for key, report in answers.reports.items()
-        if find_obstacle(report, roster.epoch, report.members)
-    }
+    return answers.reports
+
+
+def _lacks_share(session: Session, report: ReadinessReport) -> bool:
+    """Whether a member cannot use a share of the present roster's key yet."""
+    if session.configuration.attesting is None:  # such enclaves get their shares at the start
+        return False
+    return find_obstacle(report, session.context().roster.epoch, report.members) is not None
 
 
 async def _read_replicas(

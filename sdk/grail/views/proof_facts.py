@@ -91,8 +91,10 @@ class ProofView(Table):
         return [*rows, ("circuit", None, self.circuit)] if self.circuit else rows
 
 
-async def proof_view(session: Session, txid: Txid, contract: Contract | None) -> ProofView:
-    """Find the proof in a transaction. `contract` selects one of several apps.
+async def proof_view(
+    session: Session, txid: Txid, contract: Contract | None, stage: int | None = None
+) -> ProofView:
+    """Find the proof in a transaction. `contract` and `stage` select one of several.
 
     Raises `InvalidInput` if there is no proof, `SpellIncorrect` if the transaction breaks a rule.
     """
@@ -102,22 +104,32 @@ async def proof_view(session: Session, txid: Txid, contract: Contract | None) ->
     if verdict is not None and verdict.refusal is not None:
         raise verdict.refusal
     checked_tx = verdict.checked if verdict else None
-    acting_apps = [app for app in checked_tx.contracts if app.action] if checked_tx else []
-    matches = [app for app in acting_apps if contract in {None, app.contract}]
-    if checked_tx is None or not matches:
+    proofs = [
+        (index, each, app)
+        for index, each in enumerate(checked_tx.stages if checked_tx else ())
+        for app in each.contracts
+        if app.action and contract in {None, app.contract}
+    ]
+    if checked_tx is None or not proofs:
         raise InvalidInput(
             "there is no proof in this transaction",
             hint="pass the receipt of an action or a peg-in; a plain payment needs no proof",
         )
-    checked_app = matches[0]
+    matches = [match for match in proofs if stage in {None, match[0]}]
+    if not matches:
+        indexes = ", ".join(dict.fromkeys(str(index) for index, _, _ in proofs))
+        raise InvalidInput(
+            f"stage {stage} of this transaction has no such proof", hint=f"pass one of: {indexes}"
+        )
+    stage_index, checked_stage, checked_app = matches[0]
     assert checked_app.action is not None
     [proof] = [
         spell_proof.proof
-        for spell_proof in checked_tx.spell.proofs
-        if checked_tx.spell.contracts[spell_proof.contract] == checked_app.contract
+        for spell_proof in checked_stage.spell.proofs
+        if checked_stage.spell.contracts[spell_proof.contract] == checked_app.contract
     ]
     coin_names = await _fetch_coin_kind_names(session, checked_app.contract)
-    describer = Words(session, checked_tx, checked_app, coin_names)
+    describer = Words(session, checked_stage, checked_app, coin_names)
     facts = {label: (before, after) for label, (before, after) in describer.facts().items()}
     visible_facts = {
         label: values for label, values in facts.items() if not _is_uninformative(label, values)
@@ -125,9 +137,10 @@ async def proof_view(session: Session, txid: Txid, contract: Contract | None) ->
     app_name = session.labels.show(checked_app.contract.token)
     if app_name == str(checked_app.contract.token) and coin_names:  # the app has no local name
         app_name = coin_names[0]
+    place = f" in stage {stage_index}" if len(checked_tx.stages) > 1 else ""
     return ProofView(
         txid,
-        f"{app_name} {checked_app.action.name.partition('.')[0]}",
+        f"{app_name} {checked_app.action.name.partition('.')[0]}{place}",
         visible_facts,
         len(facts) - len(visible_facts),
         checked_app.public_inputs,

@@ -42,6 +42,7 @@ class OperatorCluster:
 
     `is_cut_off` means that it hears too few other operators to vote. `lacks_share` means that
     it has no share of the group key for the present roster yet, as just after a restart.
+    `is_halted` means that it has found an invalid transaction that a quorum signed.
     """
 
     name: str
@@ -50,11 +51,13 @@ class OperatorCluster:
     is_cut_off: bool = False
     is_expelled: bool = False
     lacks_share: bool = False
+    is_halted: bool = False
 
     @property
     def can_sign(self) -> bool:
         """Whether the operator counts towards the quorum now."""
-        return self.answers and not (self.is_cut_off or self.is_expelled or self.lacks_share)
+        obstacles = self.is_cut_off, self.is_expelled, self.lacks_share, self.is_halted
+        return self.answers and not any(obstacles)
 
     @property
     def is_failing_over(self) -> bool:
@@ -64,9 +67,11 @@ class OperatorCluster:
 
     @property
     def status(self) -> str:
-        """One of: can sign, expelled, cut off, no key share, failing over, no answer."""
+        """One of: can sign, expelled, halted, cut off, no key share, failing over, no answer."""
         if self.is_expelled:
             return "expelled"
+        if self.is_halted:
+            return "halted"
         if self.answers and self.is_cut_off:
             return "cut off"
         if self.answers:

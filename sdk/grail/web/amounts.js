@@ -69,6 +69,9 @@ function fitDigits(field) {
   field.parentElement.classList.toggle("stacked", field.value.length > 14);
 }
 
+// A longer unit gets a smaller font. Cut off, "sats of zkBTC" would read as plain sats.
+const LONG_UNIT = 6;
+
 function showUnits() {
   for (const box of document.querySelectorAll(".amount")) {
     const unit = unitOf(box);
@@ -85,6 +88,7 @@ function showUnits() {
     const field = box.querySelector("input, output");
     field.setAttribute("aria-description", unit?.label ?? "");
     box.classList.toggle("typed-unit", hasTypedUnit(field.value) && !isMaxWord(field.value));
+    box.classList.toggle("long-unit", unit?.label.length > LONG_UNIT);
     fitDigits(field);
     meanings.set(field, meaningOf(unit));
   }

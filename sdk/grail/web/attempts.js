@@ -9,6 +9,7 @@
 // preview     the terms of the card that the user saw; a live form also has that `card`
 // wasSent     whether the server may have seen it
 // unanswered  whether it may have paid without the user's knowledge
+// state       what the server last said of an unanswered attempt; "failed" if it also knew why
 "use strict";
 
 const OUTCOME_POLL_MS = 1000;
@@ -24,7 +25,8 @@ function storagePrefix() {
 // Each form's newest attempt, and the unanswered attempts of this browser tab by their keys.
 const attempts = new WeakMap();
 const unansweredAttempts = new Map();
-const outcomeList = { requests: 0, timer: null };
+// `failedCall` is the latest call of an earlier view that has failed, until the next call is sent.
+const outcomeList = { requests: 0, timer: null, failedCall: null };
 
 // ---- storage
 
@@ -49,8 +51,23 @@ function forgetAttempt(attempt) {
   withStorage((storage) => storage.removeItem(storagePrefix() + attempt.key));
 }
 
+function failedCallName() {
+  return `failed ${storagePrefix()}`;
+}
+
+// The view that got the error shows it in its form. Later views ask the server for it.
+function storeFailedCall({ key, wallet, label }) {
+  withStorage((storage) => storage.setItem(failedCallName(), JSON.stringify({ key, wallet, label })));
+}
+
+function forgetFailedCall() {
+  outcomeList.failedCall = null;
+  withStorage((storage) => storage.removeItem(failedCallName()));
+}
+
 function loadAttempts() {
   withStorage((storage) => {
+    outcomeList.failedCall = JSON.parse(storage.getItem(failedCallName()));
     const names = Object.keys(storage).filter((name) => name.startsWith(storagePrefix()));
     unansweredAttempts.clear();
     for (const name of names) {
@@ -100,12 +117,23 @@ function separateAttempt(form) {
   storeAttempt(attempt);
 }
 
+// The calls whose paths do not end with their names.
+const CALL_NAMES = {
+  "liquidity/add": "add liquidity",
+  "liquidity/remove": "remove liquidity",
+  "liquidity/collect": "collect fees",
+  "orders/place": "place order",
+  "orders/cancel": "cancel order",
+};
+
 // Sends a call that pays. The attempt is stored first, because the view may end before the answer.
 async function sendAttempt(attempt, path, body) {
-  const name = decodeURIComponent(path.split("/").at(-1));
-  attempt.label ??= `${attempt.wallet ? `${attempt.wallet}'s` : "the"} call “${name}” at ${new Date().toLocaleTimeString()}`;
-  attempt.wasSent = true;
+  const name = CALL_NAMES[path.split("/").slice(-2).join("/")] ?? decodeURIComponent(path.split("/").at(-1));
+  const amounts = attempt.card?.summary ? ` (${attempt.card.summary})` : "";
+  attempt.label ??= `${attempt.wallet ? `${attempt.wallet}'s` : "the"} call “${name}” at ${new Date().toLocaleTimeString()}${amounts}`;
+  Object.assign(attempt, { wasSent: true, state: undefined });
   storeAttempt(attempt);
+  forgetFailedCall();
   try {
     const receipt = await call(path, body, attempt.key);
     forgetAttempt(attempt);
@@ -114,7 +142,10 @@ async function sendAttempt(attempt, path, body) {
     // A failed repeat says nothing about the first request. Pending calls have their own list.
     const isOpen = error === NO_ANSWER || (attempt.unanswered && !["unpaid", "pending", "partly_paid"].includes((await fetchOutcome(attempt)).state));
     if (isOpen) unansweredAttempts.set(attempt.key, Object.assign(attempt, { unanswered: true }));
-    else forgetAttempt(attempt);
+    else {
+      forgetAttempt(attempt);
+      storeFailedCall(attempt);
+    }
     throw error;
   } finally {
     showOutcomes();
@@ -125,6 +156,7 @@ async function sendAttempt(attempt, path, body) {
 // second payment and needs a new key. A cancelled call keeps its key, because it may still pay.
 function closeAttempt(key, isSettled) {
   for (const output of document.querySelectorAll("output:has([data-pending-notice])")) withdraw(output); // out of date
+  if (outcomeList.failedCall?.key === key) forgetFailedCall();
   if (unansweredAttempts.has(key)) forgetAttempt(unansweredAttempts.get(key));
   for (const form of document.forms) {
     if (attempts.get(form)?.key !== key) continue;
@@ -160,11 +192,12 @@ function renderSeparateButton(form) {
 
 // Stands in for a preview, which would show the effects of a second call, or lack the coins that the
 // first one has reserved. Returns null unless the attempt may have paid, or may still pay.
+// An unpaid attempt gets a new card. It keeps its key, in case its request is still on its way.
 async function offerRepeat(form, attempt) {
   if (!attempt.wasSent) return null;
   const { summary, state } = await fetchOutcome(attempt);
   // Another tab or a program may be finishing a pending call, or have finished it.
-  if (!attempt.unanswered && !["pending", "running", "paid", "partly_paid"].includes(state)) return null;
+  if (state === "unpaid" || (state === "unknown" && !attempt.unanswered)) return null;
   return [
     headline("You have already sent this form"),
     element("p", {}, `With the same input, this repeats ${summary}, which ${OUTCOME_TEXTS[state]}. Only one of the two pays.`),
@@ -203,26 +236,43 @@ async function earlierCallNotices(form, attempt, cancels = []) {
   });
 }
 
-function renderOutcome({ key, summary, state, txid }) {
+function renderOutcome({ key, summary, state, txid, failure }) {
   const link = state === "paid" && element("a", { href: `transactions/${txid}`, class: "link" }, "See the transaction");
   const dismiss = element("button", { "data-dismiss": key, "aria-label": `Dismiss: ${summary}` }, "Dismiss");
   return element(
     "li",
     { id: `unanswered-${key}` },
     headline(summary),
-    element("p", {}, `Its answer was lost. It ${OUTCOME_TEXTS[state]}. `, link),
-    state !== "running" && element("p", {}, dismiss, " ", element("small", {}, "After that, an equal call is a new payment.")),
+    element("p", {}, `${failure ? `${failure.title}.` : "Its answer was lost."} It ${OUTCOME_TEXTS[state]}. `, link),
+    ...(failure ? renderQuoteError(failure) : []),
+    state !== "running" && element("p", {}, dismiss, " ", state !== "unpaid" && element("small", {}, "After that, an equal call is a new payment.")),
   );
+}
+
+// A form that offers to repeat a call must stop when that call has failed.
+function followOutcome({ key, state, failure }) {
+  const attempt = unansweredAttempts.get(key);
+  if (!attempt) return;
+  const oldState = attempt.state;
+  attempt.state = failure && state === "unpaid" ? "failed" : state;
+  if (attempt.state === oldState || attempt.state !== "failed") return;
+  for (const form of document.forms) {
+    if (attempts.get(form) === attempt && !form.ariaBusy) withdrawOffer(form);
+  }
 }
 
 async function showOutcomes() {
   clearTimeout(outcomeList.timer);
   const request = ++outcomeList.requests;
   const outcomes = await Promise.all([...unansweredAttempts.values()].map(fetchOutcome));
+  const failed = outcomeList.failedCall && (await fetchOutcome(outcomeList.failedCall));
+  if (failed?.failure && failed.state === "unpaid" && !unansweredAttempts.has(failed.key)) outcomes.push(failed);
   const section = document.getElementById("unanswered");
   if (!section || request !== outcomeList.requests) return;
+  outcomes.forEach(followOutcome);
   if (!outcomes.length && !section.hasChildNodes()) return;
-  const list = element("div", { class: "card" }, element("h2", {}, "Unanswered calls"), element("ul", {}, ...outcomes.map(renderOutcome)));
+  const title = outcomes.every(({ failure, state }) => failure && state === "unpaid") ? "Failed calls" : "Unanswered calls";
+  const list = element("div", { class: "card" }, element("h2", {}, title), element("ul", {}, ...outcomes.map(renderOutcome)));
   keepingFocus(() => patchChildren(section, element("div", {}, outcomes.length && list)));
   // A call that fails changes no view, so no update would report it.
   if (outcomes.some(({ state }) => state === "running")) outcomeList.timer = setTimeout(showOutcomes, OUTCOME_POLL_MS);

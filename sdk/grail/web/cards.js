@@ -75,7 +75,8 @@ async function confirmCard(form, fields, attempt, button) {
     await showAskedCard(form, fields, attempt);
     return false;
   }
-  if (isCurrent && !state.isRepeat && !attempt.unanswered) {
+  if (isCurrent && !state.isRepeat) {
+    if (attempt.preview !== state.card.terms) attempt.label = undefined; // it has the earlier card's amounts
     attempt.preview = state.card.terms;
     if (isLive(form)) attempt.card = state.card; // an action's card may show a secret, so it is not stored
   }
@@ -97,7 +98,7 @@ function paymentBody(form, fields, attempt) {
 function askTwice(confirm, card) {
   confirm.type = "button";
   confirm.addEventListener("click", () => {
-    const accept = element("button", { class: "main", "data-confirm": "", form: confirm.getAttribute("form") }, card.consent);
+    const accept = element("button", { class: "main consent", "data-confirm": "", form: confirm.getAttribute("form") }, card.consent);
     confirm.replaceWith(element("p", { class: "bad", role: "alert" }, `Nothing is sent yet. ${card.warnings.join(" ")}`), accept);
     accept.focus();
   });
@@ -123,7 +124,7 @@ async function showAskedCard(form, fields, attempt, above = []) {
   cardStates.set(form, Object.assign(state, { card }));
   followPreview(form, card);
   if (card.has_slippage) showSlippage(form);
-  const confirm = element("button", { class: "main", "data-confirm": "", form: form.getAttribute("id") }, nameActor("Send", fields.wallet));
+  const confirm = element("button", { class: "main", "data-confirm": "", form: form.getAttribute("id") }, nameActor(card.button, fields.wallet));
   if (card.consent) askTwice(confirm, card);
   const effects = renderEffects(card.rows, card, foldedFieldsOf(form));
   const last = card.terms ? confirm : element("p", { class: "bad" }, card.button);
@@ -159,29 +160,31 @@ function findMissingInput(form) {
 
 // The button's text, and whether it can be pressed.
 function describeLiveButton(form) {
-  const { card, error, attempt, consented } = cardStates.get(form) ?? {};
+  const { card, error, attempt, consented, isRepeat } = cardStates.get(form) ?? {};
   if (sendingForms.has(form)) return ["Sending…", false];
   if (needsConnection()) return ["Connect wallet", true];
   if (findMissingInput(form)) return [findMissingInput(form), false];
   if (!card) return [error ? "No quote" : "Getting a quote…", false];
-  if (attempt.unanswered) return ["Send again", true];
+  if (isRepeat && attempt.unanswered) return ["Send again", true];
   if (!card.terms) return [inViewTerms(card.button), false];
   if (card.has_worsened) return ["The amounts have changed. Accept the new quote", true];
   if (card.consent && consented === card.consent) return [card.consent, true];
+  if (attempt.unanswered && attempt.state !== "failed") return ["Send again", true];
   return [nameActor(card.button, attempt.wallet), true];
 }
 
 function showLiveButton(form) {
   const [text, isEnabled] = describeLiveButton(form);
   const button = form.querySelector(":scope > .main");
+  button.classList.toggle("consent", text === cardStates.get(form)?.card?.consent);
   // With `disabled`, the button would lose the keyboard's focus.
   Object.assign(button, { textContent: text, ariaDisabled: String(!isEnabled), formNoValidate: needsConnection() });
 }
 
 // Returns whether the card needs no further consent. Otherwise this press has given one.
 function consentToLiveCard(state) {
-  const { card, attempt } = state;
-  if (attempt.unanswered || state.isRepeat) return true;
+  const { card } = state;
+  if (state.isRepeat) return true;
   if (card.has_worsened) {
     card.has_worsened = false;
     state.accepted = card.terms;

@@ -6,6 +6,7 @@ units. Programs get those through the JSON API. The web UI shows the texts of th
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final
@@ -14,7 +15,7 @@ from msgspec import Struct, structs
 
 from grail.display import amount
 from grail.display.amounts import BTC, NO_DECIMALS, UNITS_NOTE, Denomination, has_units_hint
-from grail.display.key_figures import abbreviate_hashes, abbreviate_token
+from grail.display.key_figures import abbreviate_hashes, abbreviate_token, format_field_label
 from grail.errors import (
     GrailError,
     InsufficientFunds,
@@ -26,10 +27,11 @@ from grail.errors import (
     Unsatisfied,
 )
 from grail.payments.pending_actions import AlreadyPaid
+from grail.quorum.readiness import HALTED_HINT, HALTED_REASON, HALTED_RULE
 from grail.wallet.coins import Balance, Coin
 from grail.wallet.names import Labels
 from grail.wallet.rejected_amounts import get_amount_hint
-from grail.web.hints import select_page_hint
+from grail.web.hints import omit_code, select_page_hint
 from grail.zk.location import place
 from grail.zk.refusal_kinds import is_price_age_message
 
@@ -43,6 +45,12 @@ NETWORK_DOWN: Final = "The site's network is not responding."
 
 _RULE_TITLE = "Rejected by a rule of the app"
 _PREVIEW_AGAIN = "check the new preview, and send it if you accept it"
+
+_SOURCE_LOCATION = re.compile(r"(?:[\w.-]+\.py:|Cell In\[\d+\], line )\d+: ")
+"""Finds a result of `grail.zk.location.place` before a rule's message."""
+
+_ZERO_RESULT = ": got 0, expected other than 0"
+"""The end of a quote's rejection if an amount has been rounded down to nothing."""
 
 _HINTS: Final = {
     "limit_missed": "check the new result, or allow more slippage",
@@ -114,6 +122,12 @@ class Reader:
         """Format these details, which count the detail `token`."""
         return [self.format_amount(details[name], details["token"]) for name in names]
 
+    def rename_zkbtc(self, sdk_text: str) -> str:
+        """Give the view's unit to the amounts that the SDK has formatted without a view."""
+        if not self.in_btc:
+            return sdk_text
+        return sdk_text.replace("BTC of zkBTC", self.get_unit("zkBTC").symbol)
+
     def advise_waiting(self, next_step: str) -> str:
         """Return the advice to wait for a block."""
         advice = f"wait for a block, and then {next_step}"
@@ -125,6 +139,19 @@ def describe_error(error: GrailError, reader: Reader) -> ErrorText:
     if reader.is_visitor and (reader.labels is None or _is_node_failure(error)):
         hint = "try again later. If your call then appears under Pending calls, finish it there"
         return ErrorText("Network unavailable", NETWORK_DOWN, hint)
+    text = _select_text(error, reader)
+    return structs.replace(
+        text, message=reader.rename_zkbtc(text.message), hint=reader.rename_zkbtc(text.hint)
+    )
+
+
+def format_error_line(error: GrailError, *, is_visitor: bool) -> str:
+    """Return an error's message and hint, for a notice inside a view."""
+    text = _describe_any(error, Reader(is_visitor))
+    return "; ".join(filter(None, (text.message, text.hint)))
+
+
+def _select_text(error: GrailError, reader: Reader) -> ErrorText:
     text = _describe_any(error, reader)
     if "paid_units" in error.details:  # the other texts say that nothing was paid
         hint = select_page_hint(
@@ -134,6 +161,9 @@ def describe_error(error: GrailError, reader: Reader) -> ErrorText:
     rejection = error if isinstance(error, Unsatisfied) else error.__cause__  # a quote wraps it
     if isinstance(rejection, Unsatisfied):
         text = _describe_rejection(error, rejection, reader, text)
+        if error is not rejection and str(rejection).endswith(_ZERO_RESULT):
+            message = text.message.removesuffix(_ZERO_RESULT)
+            text = structs.replace(text, message=message, hint="try a larger amount")
     elif describe := _DESCRIBERS.get(error.error_code):
         text = describe(error, reader, text)
     return text
@@ -160,22 +190,23 @@ def _describe_any(error: GrailError, reader: Reader) -> ErrorText:
         error.hint, is_visitor=reader.is_visitor, is_in_process=reader.is_in_process
     )
     source = "" if reader.is_visitor else vars(error).get(SOURCE_ATTRIBUTE, "")
-    message = abbreviate_hashes(message.removeprefix("not sent: "))
-    return ErrorText(title, message, abbreviate_hashes(hint), rule, source)
+    message = message.removeprefix("not sent: ")
+    if location := _SOURCE_LOCATION.search(message):
+        message = _SOURCE_LOCATION.sub("", message)
+        source = "" if reader.is_visitor else source or location[0].removesuffix(": ")
+    if reader.is_visitor and (plain_message := omit_code(message)) != message:
+        message = plain_message or "The site cannot do this"
+        hint = hint or "check the form. If this persists, tell the site's author"
+    return ErrorText(title, abbreviate_hashes(message), abbreviate_hashes(hint), rule, source)
 
 
 def _describe_rejection(
     error: GrailError, rejection: Unsatisfied, reader: Reader, text: ErrorText
 ) -> ErrorText:
     """The app's author gets the line and the advice on its code. A visitor gets neither."""
-
-    def rename_unit(sdk_text: str) -> str:  # the SDK has formatted these amounts, without a view
-        unit = reader.get_unit("zkBTC")
-        return sdk_text.replace("BTC of zkBTC", unit.symbol) if reader.in_btc else sdk_text
-
     if not reader.is_visitor:
-        return structs.replace(text, title=_RULE_TITLE, hint=rename_unit(text.hint))
-    amounts = rename_unit(get_amount_hint(rejection))
+        return structs.replace(text, title=_RULE_TITLE)
+    amounts = get_amount_hint(rejection)
     message = str(rejection).removeprefix(f"{place(rejection.file, rejection.line)}: ")
     hint = ""
     if rejection.error_code == "underflow":
@@ -198,7 +229,7 @@ def _describe_shortfall(error: GrailError, reader: Reader, text: ErrorText) -> E
     assert isinstance(error, InsufficientFunds)
     details = {**error.details, "token": error.token}
     if "unconfirmed" not in details:  # as for a position, or for the vault
-        return text
+        return structs.replace(text, hint=text.hint or "get some of this token first")
     unconfirmed = int(details["unconfirmed"])
     if "needed" in details:
         available, needed = reader.format_details(details, "available", "needed")
@@ -226,6 +257,8 @@ def _describe_shortfall(error: GrailError, reader: Reader, text: ErrorText) -> E
 
 def _describe_missed_limit(error: GrailError, reader: Reader, text: ErrorText) -> ErrorText:
     details = error.details
+    if details.get("token") == "sats" and "direction" not in details:  # slippage would not help
+        text = structs.replace(text, hint="check the fee and the sats on the new card, and send it")
     if "minimum" in details:
         current, limit = reader.format_details(details, "current", "minimum")
         message = f"You would now get {current}, below your minimum of {limit}."
@@ -279,8 +312,34 @@ def _describe_needed_amount(error: GrailError, reader: Reader, text: ErrorText) 
 def _describe_small_peg_out(error: GrailError, reader: Reader, text: ErrorText) -> ErrorText:
     fee = amount(int(error.details["fee"]))
     minimum = reader.format_amount(error.details["minimum"], "zkBTC")
-    message = f"Too little would be left after the miners' fee of {fee}."
-    return ErrorText(text.title, message, f"peg out about {minimum} or more")
+    message = f"This amount is too small for the miners' fee of {fee}."
+    return ErrorText(text.title, message, f"peg out {minimum} or more")
+
+
+def _describe_short_vault(error: GrailError, reader: Reader, text: ErrorText) -> ErrorText:
+    maximum = int(error.details["maximum"])
+    message = f"A theft has left only {amount(maximum)} in the vault that backs zkBTC."
+    hint = f"peg out {reader.format_amount(maximum, 'zkBTC')} instead" if maximum else text.hint
+    return ErrorText(text.title, message, hint)
+
+
+def _describe_narrow_range(error: GrailError, _reader: Reader, text: ErrorText) -> ErrorText:
+    example = error.details.get("example")
+    hint = f"widen the range, as in {example}" if example else "widen the range"
+    return ErrorText(text.title, "The pool rounds both ends of this range to the same price.", hint)
+
+
+def _describe_missing_arguments(error: GrailError, _reader: Reader, text: ErrorText) -> ErrorText:
+    labels = ", ".join(map(format_field_label, error.details["names"].split()))
+    hint = "fill in each field. If a list offers nothing, another action must create it first"
+    return ErrorText(text.title, f"The form has no value for: {labels}.", hint)
+
+
+def _describe_unknown_wallet(_error: GrailError, reader: Reader, text: ErrorText) -> ErrorText:
+    if not reader.is_visitor:
+        return text
+    hint = "paste the receiver's address: they find it under Wallet, and then Fund"
+    return ErrorText(text.title, f"{text.message}. Other visitors have only addresses.", hint)
 
 
 def _describe_reused_key(_error: GrailError, _reader: Reader, text: ErrorText) -> ErrorText:
@@ -299,7 +358,15 @@ def _describe_full_chain(_error: GrailError, reader: Reader, _text: ErrorText) -
     return ErrorText("Not done yet", "This call needs a new block first.", hint)
 
 
-def _describe_missing_quorum(_error: GrailError, reader: Reader, text: ErrorText) -> ErrorText:
+def _describe_missing_quorum(error: GrailError, reader: Reader, text: ErrorText) -> ErrorText:
+    if HALTED_RULE in str(error):
+        advice = "tell the site's author" if reader.is_visitor else HALTED_HINT
+        hint = f"a retry does not help: {advice}"
+        return structs.replace(text, message=f"The {HALTED_REASON}.", hint=hint)
+    if reader.is_in_process and not reader.is_visitor:  # a devnet's own hint knows what is stopped
+        return structs.replace(
+            text, hint=f"if any are stopped, start them under Operators; {text.hint}"
+        )
     if not reader.is_visitor:
         return text
     return structs.replace(text, message="Too few of the network's operators can sign this now.")
@@ -313,6 +380,10 @@ _DESCRIBERS: Final[Mapping[str, Callable[[GrailError, Reader, ErrorText], ErrorT
     "no_route": _describe_no_route,
     "amount_needed": _describe_needed_amount,
     "peg_out_too_small": _describe_small_peg_out,
+    "vault_short": _describe_short_vault,
+    "range_too_narrow": _describe_narrow_range,
+    "missing_arguments": _describe_missing_arguments,
+    "unknown_wallet": _describe_unknown_wallet,
     "key_reused": _describe_reused_key,
     "conflict": _describe_conflict,
     "chain_full": _describe_full_chain,
@@ -340,4 +411,5 @@ def describe_warning(warning: Warning, reader: Reader) -> str:
     details = vars(warning).get("details", {})
     if template := _WARNINGS.get(details.get("code")):
         return template.format(*reader.format_details(details, "limit", "quote"))
-    return str(warning)
+    message = reader.rename_zkbtc(str(warning))
+    return (omit_code(message) or message) if reader.is_visitor else message

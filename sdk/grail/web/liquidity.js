@@ -73,8 +73,8 @@ function readRange() {
   const { priceUnit, enlarged } = liquidityTab().dataset;
   const [low, high] = priceFields();
   if (!low?.value.trim() || !high.value.trim() || !priceUnit || enlarged) return undefined;
-  const read = (field, openEnd) => (field.value.trim() === openEnd ? null : asTyped(field, { unit: priceUnit }));
-  const prices = [read(low, "0"), read(high, INFINITY)];
+  const read = (field, isOpen) => (isOpen ? null : asTyped(field, { unit: priceUnit }));
+  const prices = [read(low, /^(0+[.,]?|[.,]0)0*$/.test(low.value.trim())), read(high, high.value.trim() === INFINITY)];
   return prices.every((price) => price === null) ? "full" : prices;
 }
 
@@ -145,8 +145,8 @@ const updateLiquidityChart = coalesce(async (tab) => {
 // ---- the positions
 
 function renderCollectForm({ id, has_fees: hasFees }) {
-  const { path } = liquidityTab().dataset;
-  const wish = { position: id, ...JSON.parse(liquidityPart("liquidity-remove").elements.display.value) };
+  const { path, priceUnit } = liquidityTab().dataset;
+  const wish = { position: id, price_unit: priceUnit, ...JSON.parse(liquidityPart("liquidity-remove").elements.display.value) };
   return element(
     "form",
     { id: `collect-${id}`, "data-post": `${path}/collect`, "data-answer": "receipt", "data-card": "asked", "data-output": "position-result", "data-wallet": "chosen" },

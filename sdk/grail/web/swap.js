@@ -100,7 +100,7 @@ async function sendSwap(form, fields, attempt, body) {
       }
       const step = await fetchStep(attempt);
       let hint = error.hint;
-      if (error.error === "LimitMissed") hint = await adviseOnMissedLimit(form, attempt, "check the new quote, or allow more slippage");
+      if (error.error === "LimitMissed") hint = await adviseOnMissedLimit(form, attempt, error.details?.token === "sats" ? hint : "check the new quote, or allow more slippage");
       else if (isRepeat && error.error === "InvalidInput") hint = "if the earlier swap is under Pending calls, retry or cancel it there";
       showLastSwap(summary, [step >= 0 && renderSteps(step, { hasFailed: true }), ...problem(error, hint), orderForm]);
     },

@@ -23,6 +23,9 @@ _GROUP_DIGITS = 3
 _ZKBTC_IN_SATS = Denomination("zkBTC", 0).symbol
 """The unit of a field that counts zkBTC in sats, and not in BTC."""
 
+_NUMBER_WITH_UNIT = re.compile(r"-?[\d.,].*[A-Za-z₿]|₿")
+"""Finds an amount with a unit of its own, which the route reads."""
+
 _SEPARATORS = r"\t", ":", ";", r",\s", r"\s+"
 """What may separate the parts of a list's item. A bare comma is tried after these."""
 
@@ -63,17 +66,25 @@ def resolve_typed_fields(value: Any) -> Any:
 
 
 def _read_number(field: TypedField) -> str:
-    """Return plain digits with their unit. Other text is left to the route, which explains it."""
+    """Return plain digits with their unit. An amount with a typed unit is left to the route."""
     quote_token = (field.unit or "").partition(" per ")[0]
     text = field.text.strip().removesuffix(f" {field.unit}").removesuffix(f" {quote_token}")
     if is_max_word(text):
         return text.lower()
     if text.lower() == NO_LIMIT_TEXT:
         return str(NO_LIMIT) if field.unit == "" else f"{NO_LIMIT} units"
+    if "USD" in quote_token.upper():
+        text = text.removeprefix("$").removesuffix("$").strip()
+    text = re.sub(r"^(\d[\d,]*)\.$|^(\d+),$", r"\1\2", text)  # a fraction was about to follow
     number = read_typed_number(text)
     if number is None:
-        has_own_unit = re.search("[A-Za-z₿]", text)
-        return f"{text} {field.unit}" if field.unit and text and not has_own_unit else text
+        if field.unit and text and not _NUMBER_WITH_UNIT.match(text):
+            example = "10.5" if field.decimals or " per " in field.unit else "10"
+            raise InvalidInput(
+                f"got {as_given(text)}, expected a number",
+                hint=f"type only digits, as in {example}",
+            )
+        return text
     if field.unit is None and text != "0":
         raise InvalidInput(
             f"{field.label}: the app does not declare the unit of {text}",

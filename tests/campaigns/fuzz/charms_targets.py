@@ -4,18 +4,20 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import cache
+from typing import Any
 
 from fuzz.target import Target
 from grail.bitcoin.script import op_return
 from grail.bitcoin.tx import Tx
 from grail.codec import Reader, decode, encode
 from grail.errors import DecodeError, InvalidInput, SpellIncorrect
-from grail.protocol.charms import format_detection
+from grail.protocol.charms import format_detection, stage_format
 from grail.protocol.charms import spell as spells
 from grail.protocol.charms.app import App, Contract
 from grail.protocol.charms.bundle import Bundle
 from grail.protocol.charms.public_inputs import Inputs, read_inputs
 from grail.protocol.charms.roster_record import read_state, roster_state
+from grail.protocol.charms.stages import list_covered_outputs, sum_tokens
 from grail.protocol.charms.upstream import item
 from grail.protocol.charms.upstream import proof as upstream
 from grail.types import TxOut
@@ -63,11 +65,61 @@ def spell(raw: bytes) -> None:
 def spell_transaction(raw: bytes) -> None:
     """Any transaction, by our reader and by that of Charms' own form."""
     tx = Tx.parse(raw)
-    for read in (spells.parse, upstream.read):
+    for read in (spells.parse, upstream.read, _read_stages):
         try:
             read(tx)
         except SpellIncorrect:
             continue
+
+
+def _read_stages(tx: Tx) -> None:
+    if (found := spells.parse(tx)) is not None and stage_format.is_staged(found):
+        stage_format.read_stages(tx, found)
+
+
+def stages(raw: bytes) -> None:
+    """Any stages under their marker, around the coins of each sample. All proofs pass.
+
+    What the rules accept has one encoding, has the quorum sign exactly the guarded inputs, and
+    changes the supply only by what its actions declare.
+    """
+    refusals = []
+    for sample in _staged():
+        draft = replace(sample, body=raw, proofs=[bytes(128)] * _count_actions(raw))
+        try:
+            checked = draft.check()
+        except SpellIncorrect as refusal:
+            refusals.append(refusal)
+            continue
+        layouts = stage_format.read_stages(checked.tx, checked.spell).layouts
+        assert stage_format.encode_stages(layouts, draft.list_apps()) == raw, "other bytes"
+        assert checked.guarded == sample.check().guarded, "other inputs are signed"
+        supply = sum_tokens(checked.prevouts)
+        for action in (action for layout in layouts for action in layout.actions):
+            supply[action.contract.token] += action.minted
+        assert supply == sum_tokens(list_covered_outputs(checked.tx, checked.spell)), "supply"
+        return
+    raise refusals[0]
+
+
+def _count_actions(raw: bytes) -> int:
+    try:
+        return max(1, sum(len(stage[2]) for stage in decode(raw, free_keys=True)))
+    except (InvalidInput, LookupError, TypeError):
+        return 2
+
+
+@cache
+def _staged() -> list[Any]:
+    from generators.staged_spells import two_payments, zap
+
+    return [zap(), two_payments()]
+
+
+def _stage_bodies() -> list[bytes]:
+    from generators.staged_spells import too_rich
+
+    return [each.encode() for each in (*_staged(), too_rich())]
 
 
 def charms_spell(raw: bytes) -> None:
@@ -181,6 +233,7 @@ TARGETS = (
     Target("CBOR", cbor, _cbor),
     Target("spell", spell, _payloads, refusals=_NO_SPELL),
     Target("spell's transaction", spell_transaction, _spelled, refusals=_NO_SPELL, most=8_192),
+    Target("stages", stages, _stage_bodies, refusals=(SpellIncorrect,)),
     Target("spell of Charms", charms_spell, _upstream, refusals=_NO_SPELL),
     Target("CBOR of Charms", charms_cbor, _upstream),
     Target("bundle", bundle, _bundles, refusals=_NO_SPELL, most=8_192),

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from fakes import simulator
 from fakes.passkeys import Signer
-from generators import ptau_file, sample_psbt, spellbook
+from generators import ptau_file, sample_psbt, spellbook, staged_spells
 from sample_apps import sample_circuit
 from scenarios import ceremonies
 from scenarios.enclave_world import (
@@ -350,6 +350,7 @@ def spelled() -> list[Tx]:
         spellbook.batch,
         spellbook.pay,
         spellbook.new_roster,
+        staged_spells.zap,
     )
     return [draft().tx() for draft in drafts]
 

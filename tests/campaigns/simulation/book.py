@@ -2,7 +2,7 @@
 
 Honest ones overlap in all the ways that matter: rivals for one outpoint, sets {a,b}, {b,c}, {c,a},
 one against two that are compatible, swaps on the same state of a pool, fee raises of one family,
-children of each possible winner. Hostile ones are refused whatever a schedule does.
+a transaction in stages among them, children of each possible winner. Hostile ones are refused whatever a schedule does.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import cached_property
 
-from generators.pools import draft_swap
+from generators.pools import draft_round_trip, draft_swap
 from scenarios.enclave_world import MALLORY, RATE, prove
 
 from grail.apps.zkbtc.peg_in import draft_peg_in
@@ -21,6 +21,7 @@ from grail.draft.draft import CARRIER, Draft
 from grail.draft.fee_limit import at_rate
 from grail.protocol.charms.rules import CheckedTx
 from grail.protocol.charms.spell import Spell
+from grail.protocol.charms.stage_format import read_stages
 from grail.protocol.requests.evidence import assemble
 from grail.protocol.rounds.certificates import family
 from grail.protocol.rounds.messages import Family
@@ -156,6 +157,13 @@ class _Maker:
         letters = "p" if parent is None else ""
         return self.add(Entry(name, letters, prove(built), (ground.users[user],), parent=parent))
 
+    def round_trip(self, name: str, amount: int) -> Entry:
+        """Swap in the pool and partly back, in two stages."""
+        ground, user = self.ground, self.user()
+        purse = ground.purse(user)
+        built = draft_round_trip(ground.context, ground.pool, purse, ground.units, amount)
+        return self.add(Entry(name, "p", prove(built), (ground.users[user],)))
+
     def peg_in(self, name: str, letters: str, rate: int = RATE) -> Entry:
         """Serve one deposit, or two at once."""
         ground = self.ground
@@ -207,7 +215,8 @@ def book() -> Book:
     for name, letters in (("B1", "b"), ("C1", "c"), ("AB", "ab"), ("BC", "bc"), ("CA", "ca")):
         make.peg_out(name, letters)
     for number in (1, 2, 3, 4):
-        swap = make.swap(f"S{number}", 5_000 * number)
+        trade = make.round_trip if number == 2 else make.swap
+        swap = trade(f"S{number}", 5_000 * number)
         make.swap(f"S{number}'", 2_000, swap)
     for number in (1, 2, 3):
         make.peg_in(f"D{number}", "d", RATE + number)
@@ -243,6 +252,14 @@ def _attacks(make: _Maker) -> None:
         first, *rest = built.tx.outputs
         return _edited(built, (TxOut(first.sats - 10_000, first.script), *rest))
 
+    def borrowed(built: Assembled) -> Assembled:
+        stages = read_stages(built.tx, _spell(built))
+        first, second = stages.layouts
+        [port] = stages.passed_ports
+        richer = replace(port, charms={**port.charms, ground.units: 10**12})
+        return built.with_stages(replace(stages, layouts=(replace(first, outs=(richer,)), second)))
+
+    make.hostile("stage on credit", entries["S2"], "NotKept", borrowed)
     make.hostile("inflated mint", peg_in, "TurnstileBroken", inflated)
     make.hostile("greedy swap", swap, "ProofInvalid", greedy)
     make.hostile("replayed proof", peg_out, "ProofInvalid", replayed)
@@ -254,7 +271,7 @@ HONEST = (
     *("S1", "S2", "S3", "S4", "D1", "D2", "D3", "E1", "E2", "DE"),
 )
 """Names of entries that stand on the base chain, known without making the book."""
-HOSTILE = ("inflated mint", "greedy swap", "replayed proof", "robbed vault")
+HOSTILE = ("inflated mint", "greedy swap", "replayed proof", "robbed vault", "stage on credit")
 LETTERS = {
     **{name: name.rstrip("+123").lower() for name in HONEST if not name.startswith("S")},
     **dict.fromkeys(("S1", "S2", "S3", "S4"), "p"),

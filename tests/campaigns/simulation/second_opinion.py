@@ -6,9 +6,8 @@ Both are functions of the book alone, so they are asked once per process and ent
 from __future__ import annotations
 
 from model_sample import Sample
-from reference_models import slow_rules
+from reference_models import slow_rules, slow_stages
 from reference_models.slow_reading import No
-from reference_models.slow_spells import Slow
 
 from grail.errors import SpellIncorrect
 from simulation.book import Entry, book
@@ -30,29 +29,29 @@ def plainly(entry: Entry) -> Sample:
 
 
 @per_crew
-def slow_verdict(name: str) -> str | slow_rules.Facts:
-    """The slow model's verdict on an entry: a refusal's name, or facts and digests.
+def slow_verdict(name: str) -> str | list[slow_rules.Facts]:
+    """The slow model's verdict on an entry: a refusal's name, or each stage's facts and digests.
 
     The last of its steps is about proofs, which it knows as ideal ones only: it is left out here,
     and what the real ones must show is compared instead.
     """
     try:
-        slow = Slow(plainly(book()[name]))
-        for step in slow_rules.STEPS[:-1]:
-            step(slow)
+        return slow_stages.list_facts(plainly(book()[name]))
     except No as no:
         return str(no)
-    return {K: (tuple(slow.facts(K)), slow.digest(K)) for K in slow.Ks if K in slow.acts}
 
 
 def check_models_agree(entry: Entry) -> None:
     """Raise `Unsafe` unless the slow model takes this entry with the same facts."""
     slow = slow_verdict(entry.name)
-    fast = {
-        bytes(found.contract): (tuple(found.facts), found.digest)
-        for found in entry.checked.contracts
-        if found.action is not None
-    }
+    fast = [
+        {
+            bytes(found.contract): (tuple(found.facts), found.digest)
+            for found in stage.contracts
+            if found.action is not None
+        }
+        for stage in entry.checked.stages
+    ]
     if slow != fast:
         raise Unsafe(f"I5: {entry.name}: {slow if isinstance(slow, str) else 'other facts'}")
 
@@ -64,20 +63,14 @@ def check_bound(name: str) -> None:
     A raise of the same family has the same spell and outputs, so it shares the proof (section 3).
     """
     entry = book()[name]
-    assert entry.built.spell is not None
+    ours = [proof.proof for stage in entry.built.stages for proof in stage.spell.proofs]
     for other in book().values():
         if not other.honest or other.family == entry.family:
             continue
-        assert other.built.spell is not None
-        theirs, ours = other.built.spell.proofs, entry.built.spell.proofs
-        if len(theirs) != len(ours):
+        if len(other.built.acts) != len(ours):
             continue
-        moved = tuple(
-            type(one)(two.contract, two.action, one.proof)
-            for one, two in zip(ours, theirs, strict=True)
-        )
         try:
-            other.built.with_proofs(moved).check()
+            other.built.with_act_proofs(ours).check()
         except SpellIncorrect:
             continue
         raise Unsafe(f"I6: the proof of {name} is accepted in {other.name}")

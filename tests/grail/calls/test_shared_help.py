@@ -169,6 +169,7 @@ class App(grail.PooledApp):
     usd: grail.Token
     keeper: grail.Owner
     pool: grail.Pool
+    exchange: grail.Exchange
 
     class Locker(grail.Guarded):
         owner: grail.Owner
@@ -190,7 +191,8 @@ def test_the_examples_of_an_app_an_action_and_tx_run():
     alice = (sim := grail.simulate()).wallet("alice")
     gold, usd = (alice.issue(10**9).token for _ in range(2))
     pool = alice.deploy(grail.Pool(asset_a=gold, asset_b=usd, fee=30), a=10**6, b=10**6)
-    app = alice.deploy(names["App"](gold=gold, usd=usd, keeper=alice, pool=pool), owner=alice)
+    first = names["App"](gold=gold, usd=usd, keeper=alice, pool=pool, exchange=pool)
+    app = alice.deploy(first, owner=alice)
     assert alice.use(app.tip(5_000)).gets == {"sats": -5_000}
     for name in calls(grail.Call):
         with sim.undo():

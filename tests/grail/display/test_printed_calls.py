@@ -100,7 +100,7 @@ def test_the_web_ui_names_the_caller_the_action_and_the_changes(chain):
         receipt = chain.wallet("alice").use(board.post(JOB))
         assert str(receipt).startswith("BOARD post: called by alice")
         page = served.http.get(f"{served.url}transactions/{receipt.txid}").text
-        assert re.search(r"<h1[^>]*>BOARD\.post</h1><p[^>]*>alice called BOARD\.post<", page)
+        assert re.search(r"<h1[^>]*>BOARD: Post</h1><p[^>]*>alice called BOARD\.post<", page)
 
         arguments = {"job": "1", "stars": "4"}
         rated = served.post("apps/BOARD/use/rate", wallet="alice", arguments=arguments)

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from scenarios.keeper_world import Bell, rung, undo_call
 
-from grail.client.chain import history_reader
+from grail.client.chain.apps import main_versions
 from grail.errors import InvalidInput, Reorganised
 from grail.simulation.engine import log
 
@@ -63,7 +63,8 @@ def test_neither_a_history_nor_an_idle_round_reads_an_old_action(chain):
     *_, last = map(chain.ring, range(3))
     chain.net.mine()
     seen = chain.bell.history()
-    with patch.object(history_reader, "charms_at", wraps=history_reader.charms_at) as reads:
+    list_stages = main_versions.list_accepted_stages
+    with patch.object(main_versions, "list_accepted_stages", wraps=list_stages) as reads:
         chain.bell.history(since=seen)
         keeper.step()
     assert {call.args[1].txid for call in reads.call_args_list} == {last.txid}

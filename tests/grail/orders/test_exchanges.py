@@ -11,7 +11,7 @@ from weighted_pool import WeightedPool
 
 import grail
 from grail import U64, Call, Token, action
-from grail.client.chain.app_calls import _compile_class
+from grail.client.chain.deployments import compile_class
 from grail.client.chain.keys.verifying import compile_ceremony_apps
 from grail.client.orders.fill_size import count_fill_values
 from grail.contract.pipeline.pooled_compiler import describe
@@ -218,7 +218,7 @@ def test_the_forecast_counts_the_values_of_the_compiled_fill(exchange):
 @pytest.mark.nightly
 def test_uniswap_v3_has_too_many_values_for_a_desk():
     with pytest.raises(InvalidInput, match=r"PoolV3 cannot have.*512"):
-        _compile_class(grail.OrderDesk.make_class(PoolV3))
+        compile_class(grail.OrderDesk.make_class(PoolV3))
 
 
 @pytest.mark.nightly

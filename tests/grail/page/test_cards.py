@@ -43,7 +43,7 @@ def check_contract(served, card, receipt, before, after):
     """The balances have moved as the receipt says, and within the card's limits."""
     labels = served.net.session.labels
     limits = {
-        key if key == "sats" else labels.show(labels.token(key)): units
+        key if key in ("sats", "all sats") else labels.show(labels.token(key)): units
         for key, units in card["terms"]["balance_limits"].items()
     }
     for name in BALANCES:
@@ -436,7 +436,7 @@ def test_a_repeat_that_misses_its_limit_leads_to_a_new_quote(net, tab, name):
 
         pending = tab.locator("#pending")
         pending.get_by_role("button", name="Cancel").click()
-        pending.get_by_role("button", name="Send as tom").click()
+        pending.get_by_role("button", name="Cancel the call as tom").click()
         expect(pending).to_contain_text("The cancellation is sent")
         if is_asked:
             form.get_by_role("button", name="Preview").click()

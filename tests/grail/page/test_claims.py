@@ -90,10 +90,46 @@ def test_a_theft_that_worked_is_not_called_refused(served):
     assert txid in request
     assert served.net.session.request_log.about(txid).signatures
     pool = read_text(served, "apps/POOL")
-    assert f"holds nothing emptied by {txid[:12]}" in pool
+    assert re.search(rf"lost [\d,.]+ USD.* destroyed by {txid[:12]}", pool)
+    assert "Theft" in pool
     assert re.search(f'mark operators"></i><a href="transactions/{txid}"', read_html(served, ""))
     for path in ("apps", f"transactions/{txid}", "wallets/tom", "operators"):
         read_html(served, path)
+
+
+def test_a_theft_is_not_named_after_the_action_that_it_claims(served):
+    assert "Theft" not in read_text(served, "apps/POOL")
+    with served.net.without("ProofInvalid"):
+        served.net.wallet("mallory").steal("POOL")
+        assert "Theft" in read_text(served, "apps/POOL")
+        assert "Theft" in read_text(served, "wallets/mallory")
+        assert served.get("wallets/mallory/history", limit=1)[0]["action"] == "Theft"
+
+
+def test_only_a_final_deposit_of_another_wallet_is_offered_for_a_theft(served):
+    outpoint = str(served.net.wallet("alice").deposit(70_000).coin.outpoint)
+    assert "Mine 5 more blocks" in read_text(served, "apps/zkBTC?wallet=mallory")
+    served.net.mine(5)
+    option = f'<option value="{outpoint}"'
+    assert option in read_html(served, "apps/zkBTC?wallet=mallory")
+    assert option not in read_html(served, "apps/zkBTC?wallet=alice")
+    assert "alice's own" in read_text(served, "apps/zkBTC?wallet=alice")
+    assert "Try to steal as mallory" in read_text(served, "apps/JAR?wallet=mallory")
+
+
+def test_the_vaults_view_says_what_thefts_have_taken(served):
+    mallory = served.net.wallet("mallory")
+    deposit = served.net.wallet("alice").deposit(70_000)
+    served.net.mine(6)
+    assert "theft worked" not in read_text(served, "apps/zkBTC")
+    served.net.corrupt(3)
+    mallory.steal(deposit)
+    backing = served.net.books().vault
+    mallory.steal(served.net.zkbtc)
+    view = read_text(served, "apps/zkBTC")
+    assert re.search("a deposit of 70,000 sats .* got no zkBTC", view)
+    assert f"the vault lost {backing - served.net.books().vault:,} sats" in view
+    assert "not fully backed" in view
 
 
 def test_a_check_that_was_switched_off_is_not_shown_as_passed(served):

@@ -3,11 +3,12 @@
 import re
 
 import pytest
+import uniswap_v2
 from scenarios.page_world import Served
 from scenarios.public_world import VisitorClient, deploy_apps
 
 import grail
-from grail.errors import NodeError, Unavailable
+from grail.errors import InsufficientFunds, NodeError, Unavailable
 from grail.web.error_texts import ONLY_AUTHOR_MINES, Reader, describe_error
 from grail.web.hints import select_page_hint
 
@@ -124,3 +125,32 @@ def test_only_a_visitor_on_regtest_is_told_who_mines():
 def test_a_hint_without_a_code_keeps_what_its_reader_can_follow(hint, for_author, for_visitor):
     assert select_page_hint(hint, is_visitor=False) == for_author
     assert select_page_hint(hint, is_visitor=True) == for_visitor
+
+
+def test_a_visitor_can_pay_the_wallet_that_views_call_you(visitor):
+    assert visitor.send("pay", to="you", amount="5000")["txid"]
+    error = visitor.http.post("api/pay", json={"wallet": "my-wallet", "to": "bob", "amount": "900"})
+    assert "address" in error.json()["display"]["hint"]
+    assert "my-wallet" not in str(error.json()["display"])
+
+
+@pytest.mark.parametrize(
+    ("path", "body", "fact"),
+    [
+        ("apps/LOANS/preview/borrow", {"arguments": {"amount": "9 USD"}}, "for: collateral."),
+        ("swap", {**SWAP, "amount": {"$typed": "-5", "unit": "USD", "decimals": 2}}, "negative"),
+    ],
+)
+def test_a_mistake_in_a_form_is_told_in_the_forms_words(visitor, path, body, fact):
+    error = visitor.http.post(f"api/{path}", json={"wallet": "my-wallet", **body}).json()
+    assert fact in error["display"]["message"]
+    assert "(" not in error["display"]["hint"]
+
+
+def test_max_in_a_pool_names_the_token_that_the_wallet_lacks():
+    sim = grail.simulate()
+    pair = uniswap_v2.main(sim)
+    sim.wallet("alice").transfer("GOLD", 10**6, sim.wallet("dora"))
+    with pytest.raises(InsufficientFunds) as rejection:
+        sim.wallet("dora").add_liquidity(pair, "max")
+    assert rejection.value.token == "USD"

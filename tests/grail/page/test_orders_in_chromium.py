@@ -71,7 +71,7 @@ def test_the_author_places_follows_and_cancels_limit_orders(net, tab):
         expect(orders).to_contain_text("Filled")
         check_screen(tab, "2-filled")
         orders.get_by_role("button", name="Cancel").click()
-        orders.get_by_role("button", name="Send").click()
+        orders.get_by_role("button", name="Cancel the order").click()
         expect(orders).to_contain_text("Cancelled")
         history = grail.OrderDesk(net, "POOL").history(alice)
         assert [(order.least, order.state) for order in history] == [
@@ -135,6 +135,6 @@ def test_an_overtaken_swap_becomes_an_order_with_its_limit(net, new_tab, other_t
         check_screen(phone, f"5-{state}")
         if state == "Open":
             orders.get_by_role("button", name="Cancel").click()
-            orders.get_by_role("button", name="Send").click()
+            orders.get_by_role("button", name="Cancel the order").click()
             sign.click()
             expect(orders).to_contain_text("Cancelled")

@@ -111,7 +111,7 @@ def test_an_interrupted_swap_pays_once_and_two_intended_swaps_pay_twice(served, 
     fee = tabs.find_row(pending, "miners' fee").inner_text()
     expect(pending).not_to_contain_text("in addition to")
     assert [call["state"] for call in served.get("wallets/alice/pending")] == ["pending"]
-    pending.get_by_role("button", name="Send as alice").click()
+    pending.get_by_role("button", name="Cancel the call as alice").click()
     expect(pending.locator("output.done")).to_contain_text(fee)
     expect(pending).to_contain_text("Cancelled, but may still pay")
     served.net.mine(5)

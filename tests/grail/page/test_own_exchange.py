@@ -100,7 +100,7 @@ def test_it_is_listed_quoted_and_routed_as_a_pool(served):
         "994974",
         "50.25",
     )
-    assert "50 %" in quote["warning"]
+    assert "50.25 %" in quote["warning"]
     served.get("quote", 400, pool="FUND", **wish)
 
 

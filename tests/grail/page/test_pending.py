@@ -141,7 +141,7 @@ def test_a_cancellation_has_a_card_and_keeps_to_its_fee(served):
     assert (dearer["error_code"], list_states(served)) == ("limit_missed", {"first": "pending"})
     receipt = served.post("cancel", **card["terms"])["receipt"]
     assert receipt["balance_changes"] == card["balance_changes"]
-    assert card["rows"] == [["miners' fee", f"{int(receipt['fee']):,} sats"]]
+    assert card["rows"][1:] == [["miners' fee", f"{int(receipt['fee']):,} sats"]]
     assert served.post("card/cancel", 409, **request)["error"] == "PendingChanged"
 
 

@@ -97,7 +97,7 @@ def test_each_effect_reports_what_the_balances_show(stages, effect):
 def test_a_history_has_the_frame_of_a_real_network(stages):
     for name in ("M", "W"):
         ours, real = (stage.net.app(name).history().to_frame() for stage in stages)
-        real = real.drop(columns="txid")
+        real = real.drop(columns=["txid", "stage"])
         assert sorted(ours.columns) == sorted(real.columns)
         assert without_hashes(ours.to_dict()) == without_hashes(real[ours.columns].to_dict())
         assert dict(ours.dtypes) == dict(real.dtypes)

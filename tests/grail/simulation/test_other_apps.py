@@ -90,6 +90,14 @@ STORIES = {
     "too little": lambda w: w.bob.use(w.vault.buy(10**7 + 1)),
     "the callee refuses": lambda w: w.bob.use(w.stranger.execute()),
     "two actions": lambda w: in_together(w, w.pool.swap(1_000, True), w.vault.buy(1_000)),
+    "a callee in two stages": lambda w: in_together(w, w.vault.buy(1_000), w.vault.buy(2_000)),
+    "a read after two swaps": lambda w: in_together(
+        w, w.pool.swap(10**7, True), w.pool.swap(10**7, True), w.lender.borrow(999)
+    ),
+    "a map in two stages": lambda w: in_together(w, *[w.saver.visit(w.saver)] * 2),
+    "collect twice": lambda w: (
+        paid_to_the_governor(w) and in_together(w, *[w.governor.collect()] * 2)
+    ),
     "no such coin": lambda w: w.bob.use(w.saver.unlock(7)),
     "no owner": lambda w: w.alice.use(w.treasury.tip(w.pool)),
     "another class": lambda w: w.alice.deploy(Vault(usd="USD", gold="GOLD", pool=w.box), amount=1),

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import grail
-from grail.errors import InvalidInput, NodeError
+from grail.errors import InsufficientFunds, InvalidInput, NodeError
 from grail.node.node import VERIFY_ERROR, VERIFY_REJECTED, WARMING_UP
 from grail.thefts.attempt import SILENT, Theft
 from grail.thefts.gates import GATES, find_gate_index
@@ -81,6 +81,7 @@ def test_a_quorum_of_dishonest_operators_empties_the_vault_and_one_less_does_not
         theft = world.mallory.steal(world.net.zkbtc)
         assert not theft.succeeded
         assert theft.refused_by == ["operator-03", "operator-04"]
+        assert "2 agreed" in str(theft)
         world.net.corrupt(3)
         assert world.mallory.steal(world.net.zkbtc).succeeded
         world.net.mine()
@@ -194,3 +195,79 @@ def test_the_sats_of_an_app_without_tokens_can_be_stolen() -> None:
             assert bob.balance().sats == before + 50_000 - theft.receipt.fee
         assert theft.broken_rules == ["ProofInvalid"]
         assert "✓</b> proof valid" not in theft._repr_html_()
+
+
+@pytest.mark.parametrize("how", ["", "half"])
+def test_taking_ones_own_deposit_is_not_a_theft(world: World, how: str) -> None:
+    with pytest.raises(InvalidInput, match="belongs to alice"):
+        world.alice.steal(world.loot["deposit"], how)
+    assert len(world.alice.deposits()) == 1
+
+
+def test_taking_ones_own_coins_is_not_a_theft(world: World) -> None:
+    with pytest.raises(InvalidInput, match="belong to alice"):
+        world.alice.steal(world.alice)
+
+
+@pytest.mark.parametrize("blocks", [0, 2])
+def test_a_theft_of_a_new_deposit_names_the_missing_blocks(world: World, blocks: int) -> None:
+    with world.net.undo():
+        deposit = world.alice.deposit(50_000)
+        for _ in range(blocks):
+            world.net.mine()
+        with pytest.raises(InvalidInput) as rejection:
+            world.mallory.steal(deposit)
+        assert f"net.mine({6 - blocks})" in rejection.value.hint
+        world.net.mine(6 - blocks)
+        assert world.mallory.steal(deposit).rule == "RowPayee"
+
+
+def test_a_theft_of_an_unconfirmed_app_asks_for_a_block(world: World) -> None:
+    with world.net.undo():
+        pool = world.alice.create_pool(world.net.zkbtc, 50_000, "TOK", 50_000, name="NEW").pool
+        with pytest.raises(InvalidInput, match="block"):
+            world.mallory.steal(pool)
+
+
+def test_void_tokens_are_not_called_the_thiefs(world: World) -> None:
+    with world.net.undo():
+        world.net.corrupt(3)
+        effect = world.mallory.steal(world.loot["pool"]).effect
+        assert "void" in effect
+        assert "500,000 TOK" in effect
+        assert "mallory got nothing" in effect
+        assert "got 1,000 sats." in world.mallory.steal(world.loot["deposit"]).effect
+        with pytest.raises(InvalidInput, match="theft"):
+            world.net.app("POOL").state  # noqa: B018
+    with world.net.undo(), world.net.without("ProofInvalid"):
+        effect = world.mallory.steal(world.loot["pool"]).effect
+        assert "500,000 TOK" in effect.partition("mallory got")[2]
+        assert "void" not in effect
+
+
+def test_a_robbed_vault_says_what_is_missing(world: World) -> None:
+    with world.net.undo():
+        backing = world.net.books().vault
+        world.net.corrupt(3)
+        world.mallory.steal(world.loot["pool"])  # it leaves sats at the pool's address
+        assert world.mallory.steal(world.net.zkbtc).succeeded
+        world.net.mine()
+        books = world.net.books()
+        assert books.vault == 100_000
+        assert f"{books.supply - 100_000:,} sats are missing" in str(books)
+        with pytest.raises(InsufficientFunds) as rejection:
+            world.alice.peg_out(backing // 2)
+        assert rejection.value.error_code == "vault_short"
+        assert "block" not in rejection.value.hint
+        with world.net.undo():
+            world.alice.peg_out(int(rejection.value.details["maximum"]))
+        assert world.mallory.steal(world.net.zkbtc).succeeded, "a small vault can be robbed too"
+        assert world.net.books().vault == 0
+
+
+@pytest.mark.parametrize("loot", ["pool", "deposit", "vault"])
+def test_a_theft_is_listed_as_one_even_if_no_rule_was_checked(world: World, loot: str) -> None:
+    with world.net.undo(), world.net.without("ProofInvalid", "RowPayee", "TurnstileBroken"):
+        world.mallory.steal(world.loot[loot])
+        assert world.mallory.history()[-1].action == "Theft"
+    assert "Theft" not in [entry.action for entry in world.alice.history()]

@@ -243,9 +243,7 @@ def test_a_formula_is_true_just_when_python_says_so(promise):
     for state, deed, done in false_proofs.random_steps(chain := proof.model.chain, 1, 3, 12):
         step = build_plain_step(chain, state, deed, done)
         answers.add(expected := app.promise(step.after, step))
-        assert dict(samples.evaluate_invariants(proof, state, deed, done.state)) == {
-            "promise": expected
-        }
+        assert dict(samples.evaluate_invariants(proof, state, deed, done)) == {"promise": expected}
     assert answers == {True, False}
 
 

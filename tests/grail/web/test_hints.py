@@ -14,9 +14,10 @@ from grail.client.together.routes import OWN_LIMIT_HINT, SLIPPAGE_HINT
 from grail.contract.datatypes.signed.text import SIGN_HINT
 from grail.draft.draft import _SPLIT_HINT
 from grail.payments.hints import _RAISE_FEE, OUTDATED_HINT, WAIT_FOR_BLOCK_HINT
+from grail.storage.devnet_problems import describe_stopped_processes
 from grail.user_input.quantities import _suggest_integer
 from grail.wallet import coins
-from grail.web.hints import rewrite_hint_for_api
+from grail.web.hints import rewrite_hint_for_api, select_page_hint
 
 
 @pytest.mark.parametrize(
@@ -91,3 +92,10 @@ def test_a_visitor_needs_no_python_or_shell_to_free_their_coins(hint):
     web_hint = rewrite_hint_for_api(hint)
     assert re.search("own address|lower fee rates", web_hint)
     assert not re.search(r"grail|wallet\.", web_hint)
+
+
+def test_a_page_names_its_own_button_for_a_stopped_operator(tmp_path):
+    [problem] = describe_stopped_processes(tmp_path, {"operator-01/host": "dead"})
+    assert "devnet.restart" in problem.hint
+    hint = select_page_hint(f"{problem}; then try again", is_visitor=False)
+    assert hint.endswith("press Start under Operators; then try again")

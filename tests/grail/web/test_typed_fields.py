@@ -30,6 +30,10 @@ def test_a_printed_amount_can_be_typed_back_in(units, decimals, has_unit):
         ("60,000", {"unit": "USD per BTC"}, "60000 USD per BTC"),
         ("60,000 USD", {"unit": "USD per BTC"}, "60000 USD per BTC"),
         ("5000 sats", {"unit": "BTC of zkBTC", "decimals": 8}, "5000 sats"),
+        ("$10", {"unit": "USD", "decimals": 2}, "10 USD"),
+        ("$60,000", {"unit": "USD per BTC"}, "60000 USD per BTC"),
+        ("10.", {"unit": "USD", "decimals": 2}, "10 USD"),
+        ("10,", {"unit": "GOLD", "decimals": 4}, "10 GOLD"),
         ("Max", {"unit": "USD"}, "max"),
         ("1 000", {}, "1000"),
         ("no limit", {}, str(2**64 - 1)),
@@ -60,6 +64,14 @@ def test_a_number_with_two_meanings_is_rejected(meaning):
 )
 def test_a_lines_separator_is_told_from_its_numbers_comma(line, amount):
     assert read(f"\n{line}\n", kinds=["owner", "number"]) == [["bob", amount]]
+
+
+@pytest.mark.parametrize("text", ["$10", "abc", "10%", "1.2.3", "."])
+def test_text_that_is_not_a_number_of_the_fields_token_gets_an_example_that_works(text):
+    meaning = {"unit": "BTC of zkBTC", "decimals": 8}
+    with pytest.raises(InvalidInput) as rejection:
+        read(text, **meaning)
+    assert read(rejection.value.hint.split()[-1], **meaning) == "10.5 BTC of zkBTC"
 
 
 def test_a_decimal_comma_does_not_split_a_lists_line():

@@ -171,6 +171,10 @@ ALLOWED = {
     "contract/execution/tracer_checks/duck_typing.py": "Python's own TypeError has only a text",
     "contract/execution/tracer_checks/type_errors.py": "Python's own TypeError has only a text",
     "esplora/server.py": "Esplora's clients expect the node's own message, without our prefix",
+    "apps/zkbtc/peg_out.py": "keeps the end of a hint that it replaces, and decides nothing",
+    "contract/app_class/swaps.py": "adds the exchange's tokens to an adapter's rule, for display",
+    "draft/interfaces.py": "names the exchange in the message of an adapter's rule, for display",
+    "web/error_texts.py": "finds the rule of halted operators in a list of refusals, for display",
 }
 
 

@@ -9,9 +9,11 @@ from drivers.circuits import described
 from grail.apps.pool.quotes import PoolPort, Side
 from grail.apps.pool.rules import Pool
 from grail.contract.app_class.call import DEPLOY
-from grail.draft.app_call import AppOnChain, Asked, draft_app_call
+from grail.draft.app_call import AppCall, AppOnChain, Asked, draft_app_call, draft_app_calls
 from grail.draft.assembled import Assembled, Context
 from grail.draft.draft import Purse
+from grail.draft.earlier_steps import EarlierSteps
+from grail.draft.stages import draft_in_stages
 from grail.protocol.charms.app import App, Contract
 
 
@@ -47,6 +49,21 @@ def draft_swap(
     """The transaction that pays in `amount` units of `give` for the other token."""
     to = int(pool.side(give) is Side.A)
     return draft_use(context, pool, purse, "swap", amount=amount, a_to_b=to)
+
+
+def draft_round_trip(
+    context: Context, pool: PoolPort, purse: Purse, give: App, amount: int
+) -> Assembled:
+    """A swap, and in a second stage the swap back of half of what it gives."""
+    tokens = {token.fe: token for token in (pool.asset_a, pool.asset_b)}
+    chain = AppOnChain(described(Pool), pool.contract, context, pool.coin, tokens)
+    to = int(pool.side(give) is Side.A)
+    method = described(Pool).method("swap")
+    first = AppCall(chain, Asked(method, private={"amount": amount, "a_to_b": to}), _nobody)
+    [plan] = draft_app_calls([first], purse, on_credit=True)
+    back = Asked(method, private={"amount": plan.flows[pool.other(give)] // 2, "a_to_b": 1 - to})
+    second = AppCall(EarlierSteps([plan]).advance_app(chain), back, _nobody)
+    return draft_in_stages([[first], [second]], purse, simulated=True)[0].built
 
 
 def _drafted(chain: AppOnChain, purse: Purse, action: str, given: dict[str, int]) -> Assembled:

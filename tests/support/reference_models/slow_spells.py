@@ -326,14 +326,17 @@ class Slow:
 
     # -- section 3
 
-    def digest(self, K: bytes) -> bytes:
+    def d0(self) -> bytes:
         m = self.net + len(self.tx.inputs).to_bytes(4, "little")
         m += b"".join(spent for spent, _ in self.tx.inputs)
         m += len(self.outs).to_bytes(4, "little")
         for sats, script, _ in self.outs:
             m += sats.to_bytes(8, "little") + cs(script)
         m += self.tx.locktime.to_bytes(4, "little") + cs(self.spell.raw)
-        return H("grail/proof/1", H("grail/spell/1", m) + K + bytes([self.acts[K]]))
+        return H("grail/spell/1", m)
+
+    def digest(self, K: bytes) -> bytes:
+        return H("grail/proof/1", self.d0() + K + bytes([self.acts[K]]))
 
     def publics(self, K: bytes) -> tuple[int, int, int]:
         """The public inputs of the contract's proof."""

@@ -85,7 +85,7 @@ def prove(built: Assembled) -> Assembled:
     name = built.tx.txid
     if name not in _proven:
         _proven[name] = built.prove()
-    return built.with_proofs(_proven[name].spell.proofs)  # type: ignore[union-attr]
+    return replace(built, tx=_proven[name].tx, spell=_proven[name].spell)
 
 
 @dataclass

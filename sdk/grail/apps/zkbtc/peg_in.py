@@ -19,6 +19,9 @@ from grail.wallet.coins import Coin
 
 SETTLE = "settle"
 
+DEPOSIT_TOO_SMALL = "deposit_too_small"
+"""The code of the error for a deposit that cannot pay for its peg-in."""
+
 
 def draft_peg_in(
     context: Context, app: CompiledApp, deposit: Deposit, coin: Coin, rate: int
@@ -36,8 +39,8 @@ def draft_peg_in(
                 f"deposit of {amount(coin.sats)} is too small for a peg-in: it must cover the fee, "
                 f"{CARRIER:,} sats for the output that holds the zkBTC, and at least {least:,} "
                 "that become zkBTC",
-                hint=f"deposit {deposit.max_fee + CARRIER + least:,} sats or more",
-            )
+                hint="wait for lower fee rates, or take the deposit back after its delay",
+            ).with_code(DEPOSIT_TOO_SMALL)
         if fee > deposit.max_fee:
             most = deposit.max_fee * rate // fee
             lower = f"pass fee_rate={most} or less; if blocks are too full for that, wait, or "

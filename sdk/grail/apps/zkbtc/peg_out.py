@@ -15,10 +15,13 @@ from grail.contract.circuits.compiler import CompiledApp
 from grail.display import amount
 from grail.draft.assembled import Act, Assembled, Context
 from grail.draft.draft import CARRIER, INPUT_VSIZE, Draft, Payment, Purse
-from grail.draft.fee_limit import at_rate
+from grail.draft.fee_limit import SHARE, at_rate
 from grail.errors import InsufficientFunds, InvalidInput
 from grail.protocol.charms.vault_rules import MAX_VAULT_INPUTS, VAULT_OUTPUT
 from grail.wallet.coins import Coin
+
+TOO_SMALL = "peg_out_too_small"
+"""The code of the error for a peg-out that is not worth its fee."""
 
 MANY_VAULT_COINS = 200
 """If the vault has more coins than this, each peg-out spends at least two, to merge them."""
@@ -84,8 +87,9 @@ def draft_peg_out(
     if left >= 2 * VAULT_OUTPUT and should_divide(taken):
         vault_outputs = [left // 2, left - left // 2]
     worth = max(script.dust_limit(purse.keep_at), 2 * INPUT_VSIZE * purse.rate)
+    dust = script.dust_limit(pay_to)
 
-    def with_fee(fee: int) -> Assembled:
+    def build(fee: int) -> Assembled:
         draft = Draft(context)
         draft.spend_guarded(context.zkbtc, *taken)
         draft.spend(*mine)
@@ -95,16 +99,27 @@ def draft_peg_out(
         own = sum(coin.sats for coin in mine) - (0 if kept is None else CARRIER)
         if pay_to != purse.keep_at and own > worth:
             draft.change, own = Payment(purse.keep_at, own), 0
-        payout = burn + own - fee
-        least = script.dust_limit(pay_to)
-        if payout < least:
-            raise InvalidInput(
-                f"burning {amount(burn, 'zkBTC')} pays {amount(max(payout, 0))}, expected at least "
-                f"{least:,} after the fee",
-                hint="burn more at once, or wait for lower fee rates",
-            ).with_code("peg_out_too_small", minimum=burn + least - payout, fee=fee)
-        draft.pay(pay_to, payout)
+        # A payout that is too small is rejected below, when the real fee is known.
+        draft.pay(pay_to, max(burn + own - fee, dust))
         draft.act(Act(context.zkbtc, app, SETTLE))
         return draft.assemble()
 
-    return at_rate(with_fee, purse.rate, purse.below)
+    assembled = at_rate(build, purse.rate, purse.below)
+    if (missing := purse.missing(assembled)) > 0:
+        fee = assembled.fee + missing
+        error = InvalidInput(
+            f"burning {amount(burn, 'zkBTC')} pays {amount(max(dust - missing, 0))}, expected at "
+            f"least {dust:,} after the fee of {fee:,}"
+        )
+        raise add_minimum(error, max(burn + missing, SHARE * fee), fee)
+    return assembled
+
+
+def add_minimum(error: InvalidInput, minimum: int, fee: int) -> InvalidInput:
+    """Mark the error of a peg-out that is too small, and advise an amount that is not."""
+    _, separator, exception = error.hint.partition(", or allow it: ")
+    error.hint = (
+        f"peg out {amount(minimum, 'zkBTC')} or more, or wait for lower fee rates"
+        f"{separator}{exception}"
+    )
+    return error.with_code(TOO_SMALL, minimum=minimum, fee=fee)

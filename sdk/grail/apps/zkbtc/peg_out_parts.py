@@ -7,17 +7,17 @@ from __future__ import annotations
 
 import heapq
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from itertools import accumulate
 
-from grail.apps.zkbtc.peg_out import draft_peg_out, select_vault
+from grail.apps.zkbtc.peg_out import TOO_SMALL, add_minimum, draft_peg_out, select_vault
 from grail.contract.circuits.compiler import CompiledApp
 from grail.display import amount
 from grail.draft.assembled import Assembled, Context
 from grail.draft.draft import Purse
-from grail.draft.fee_limit import FeeLimit, check_worth
-from grail.errors import InsufficientFunds, InvalidInput
+from grail.draft.fee_limit import SHARE, FeeLimit, check_worth
+from grail.errors import GrailError, InsufficientFunds, InvalidInput
 from grail.protocol.charms.app import App
 from grail.protocol.charms.vault_rules import MAX_VAULT_INPUTS
 from grail.wallet.coins import Coin
@@ -98,8 +98,45 @@ def _apply_draft(coins: Sequence[Coin], draft: Assembled, script: bytes) -> list
 def check_total_fee(parts: Sequence[Assembled], units: int, fee_limit: int | None) -> None:
     """Raise `InvalidInput` if all parts of a peg-out of `units` together cost too much."""
     fee = sum(part.fee for part in parts)
-    check_worth("a peg-out", units, fee, fee_limit)
+    check_peg_out_worth(units, fee, fee_limit)
     FeeLimit(fee_limit, units).check(fee, sum(part.vsize for part in parts))
+
+
+def check_peg_out_worth(units: int, fee: int, fee_limit: int | None) -> None:
+    """As `check_worth`, but the error names an amount that is worth this fee."""
+    try:
+        check_worth("a peg-out", units, fee, fee_limit)
+    except InvalidInput as exc:
+        add_minimum(exc, SHARE * fee, fee)
+        raise
+
+
+@contextmanager
+def verify_advised_minimum(
+    context: Context, app: CompiledApp, vault: Sequence[Coin], purse: Purse, pay_to: bytes
+) -> Iterator[None]:
+    """Raise the minimum in a small peg-out's error until it works.
+
+    A larger peg-out may need more coins, and so a larger fee.
+    """
+
+    def find_higher_minimum(units: int) -> int | None:
+        try:
+            parts = [*draft_parts(context, app, vault, purse, burn=units, pay_to=pay_to)]
+            check_total_fee(parts, units, None)
+        except GrailError as exc:  # after any other error, such as a shortfall, the estimate stays
+            return int(exc.details["minimum"]) if exc.error_code == TOO_SMALL else None
+        return None
+
+    try:
+        yield
+    except InvalidInput as exc:
+        if exc.error_code == TOO_SMALL:
+            minimum = int(exc.details["minimum"])
+            while higher := find_higher_minimum(minimum):
+                minimum = higher
+            add_minimum(exc, minimum, int(exc.details["fee"]))
+        raise
 
 
 def make_psbt_size_error(

@@ -13,12 +13,14 @@ __lazy_modules__ = NON_STANDARD_MODULES
 import hashlib
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
+from copy import copy
 from dataclasses import dataclass, field, replace
 from functools import partial
 from numbers import Integral
 from typing import Any
 
 from grail.calls.missing_arguments import ValueKind, describe_skipped
+from grail.client.adapters.naming import AdaptedExchange, strip_adapter_note
 from grail.client.apps.amount_declarations import Declarations
 from grail.client.apps.messages import read_signed_message
 from grail.client.arguments.amount_checks import (
@@ -33,7 +35,7 @@ from grail.client.guards.leaf_values import flatten_inputs
 from grail.client.lists.defaults import find_parameter_defaults
 from grail.client.lists.entries import ParsedEntries, read_list_argument
 from grail.client.max_amount.request import MAX, MaxAmount, MaxRequest, read_max_request
-from grail.client.prices.feed import FeedBackend, NoPrices, PriceFeed
+from grail.client.prices.feed import CalleeFeeds, FeedBackend, NoPrices, PriceFeed
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.secret import Secret
 from grail.contract.compiled.description import Description, Method
@@ -179,16 +181,20 @@ class ArgumentReader:
         read_state: Callable[[], tuple[Sequence[int], int]] = lambda: ((), 0),
         get_declarations: Callable[[], Declarations] = dict,
         price_backend: FeedBackend | None = None,
+        callee_feeds: CalleeFeeds | None = None,
+        resolve_exchange: Callable[[int], int] | None = None,
     ) -> None:
         """`script_of` returns the script of a payee, or of an app's `Contract`.
 
         `register_script` learns the script of each owner in a signed message. `is_only_token` is
-        true for a token that is known to be no app's. See `AmountTokens` for the keywords.
+        true for a token that is known to be no app's. `resolve_exchange` returns the number of an
+        exchange's adapter. See `AmountTokens` for the other keywords.
         """
         self._register_script = register_script
         self._is_only_token = is_only_token
+        self._resolve_exchange = resolve_exchange
         self.amounts = AmountTokens(description, labels, list_tokens, read_state, get_declarations)
-        self.prices = PriceFeed(self.amounts, price_backend or NoPrices())
+        self.prices = PriceFeed(self.amounts, price_backend or NoPrices(), callee_feeds)
         self._description = description
         self._labels = labels
         self._script_of = script_of
@@ -236,7 +242,10 @@ class ArgumentReader:
                 hint += _suggest_empty_maps(self._description, missing)
             if fixed := ", ".join(name for name in unknown if name in fields):
                 hint += f". To choose {fixed} at the deploy, remove its default from the class"
-            raise InvalidInput(f"{method.name}: {', '.join(problems)}", hint=hint)
+            error = InvalidInput(f"{method.name}: {', '.join(problems)}", hint=hint)
+            if len(missing) == len(problems) and not price_hint:
+                error.with_code("missing_arguments", names=" ".join(missing))
+            raise error
         if max_request := read_max_request(method, values, is_allowed=allow_max):
             values[max_request.parameter] = 0
         values = self.amounts.written_prices.convert_arguments(method, values)
@@ -356,6 +365,21 @@ class ArgumentReader:
             problem = f"got the token {self._labels.show(token)}"
             raise InvalidInput(f"{problem}, expected an app", hint=hint)
         return self.token(given)
+
+    def exchange(self, given: Any) -> int:
+        """Return the stored number of a `grail.Exchange`: that of its adapter, if it needs one."""
+        if isinstance(given, AdaptedExchange):
+            given = given.adapter
+        elif type(given) is str:
+            given = strip_adapter_note(given)
+        number = self.app(given)
+        return number if self._resolve_exchange is None else self._resolve_exchange(number)
+
+    def without_adapters(self) -> ArgumentReader:
+        """Return a reader that leaves exchanges as they are, for a deploy that adapts them."""
+        reader = copy(self)
+        reader._resolve_exchange = None  # noqa: SLF001 -- the same class
+        return reader
 
     def units(self, text: AmountText) -> int:
         """Return the smallest units of an amount such as `1.5 USD`."""

@@ -42,6 +42,7 @@ from grail.user_input.short_repr import as_given
 from grail.wallet.token_decimals import check_decimals, read_supply_units
 
 DEPLOY_OPTIONS = frozenset({"name", "decimals", "keys", "fee_rate", "fee_limit", "once"})
+ADAPT_OPTIONS = DEPLOY_OPTIONS - {"name", "decimals"}
 
 
 def read_app_class(app: object) -> tuple[type[PooledApp], dict[str, object] | None]:
@@ -202,17 +203,22 @@ class DeployArguments:
         values: Mapping[str, object],
         options: Mapping[str, Any],
     ) -> DeployArguments:
-        """Read everything but the entries of maps. Raises `InvalidInput`."""
+        """Read everything but the entries of maps. Raises `InvalidInput`.
+
+        The `arguments` have exchanges in the place of their adapters, which may not exist yet.
+        """
+        unadapted = reader.without_adapters()
         description = reader.amounts.description
         decimals = check_decimals(options.get("decimals", 0), options.get("name"))
         warn_of_hidden_names(description)
         values = _convert_shares(reader.amounts, values, options.get("name"), decimals)
         values = _convert_inherited_amounts(app, reader.amounts, values)
         values = _convert_fee(app, reader, values)
-        lists = read_lists(app, description, values, reader.part)
+        lists = read_lists(app, description, values, unadapted.part)
         items = {parsed.shape.name: [item.cells[0] for item in parsed.entries] for parsed in lists}
         values = _convert_prices(reader.amounts, {**values, **items}, options.get("name"), decimals)
-        arguments = replace(reader.read(description.method(DEPLOY), (), values), decimals=decimals)
+        arguments = unadapted.read(description.method(DEPLOY), (), values)
+        arguments = replace(arguments, decimals=decimals)
         lists = reader.check_lists(lists, arguments)
         return cls(app, description, reader, values, arguments, lists)
 

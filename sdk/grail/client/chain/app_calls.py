@@ -6,22 +6,16 @@ from grail.runtime.lazy_imports import NON_STANDARD_MODULES
 
 __lazy_modules__ = NON_STANDARD_MODULES
 
-import warnings
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from hashlib import sha256
-from inspect import cleandoc
 from itertools import chain
 from pathlib import Path
 from typing import Any, Protocol
 
-import anyio
-
 from grail.calls.open_payments import tracks_payments
 from grail.client.apps.amount_declarations import read_declarations
-from grail.client.apps.record_defaults import store_record_defaults
-from grail.client.arguments.app_arguments import Arguments
 from grail.client.arguments.call_options import (
     USE_OPTIONS,
     SendOptions,
@@ -33,11 +27,9 @@ from grail.client.arguments.call_options import (
     split_options,
 )
 from grail.client.arguments.deploy_arguments import (
-    DeployArguments,
     read_app_class,
     split_deploy_keywords,
 )
-from grail.client.arguments.list_arguments import find_deploy_lists
 from grail.client.async_app import (
     ActionCall,
     AppAction,
@@ -45,41 +37,51 @@ from grail.client.async_app import (
     AsyncDeployedApp,
     Preview,
 )
+from grail.client.chain.adapters import (
+    needs_adapter,
+    open_exchange,
+    plan_adapter,
+    read_adapter,
+    read_adapters,
+)
 from grail.client.chain.app_escrows import take_back
-from grail.client.chain.apps import children, local_trust, own_tokens, related_apps
+from grail.client.chain.apps import (
+    callee_checks,
+    known_adapters,
+)
 from grail.client.chain.apps.outdated_handles import record_deployed_class, release_name
-from grail.client.chain.exchanges.markets import list_markets
-from grail.client.chain.find_app import store_return_types
-from grail.client.chain.keys import sending
-from grail.client.chain.maps.owner_scripts import store_owner_scripts
+from grail.client.chain.apps.uploading import NewApp, upload_new_apps
+from grail.client.chain.deployments import (
+    attach_keys,
+    check_family_prices,
+    compile_class,
+    read_deployment,
+    refresh_for_amounts,
+    store_app,
+)
+from grail.client.chain.find_app import find_app
+from grail.client.chain.multipart_deploys import (
+    DeployTerms,
+    MultipartDeploy,
+    drop_replaced_deploys,
+)
 from grail.client.chain.name_holders import NameGiver, check_name, find_replaced_holder
 from grail.client.chain.orders.chosen_desks import read_desk_orders
 from grail.client.chain.orders.desk_reader import ChainDeskReader
-from grail.client.chain.own_token_deploys import (
-    DeployTerms,
-    NewApp,
-    OwnTokenDeploy,
-    drop_replaced_deploys,
-)
-from grail.client.chain.tracing.rule_lines import store_rule_lines
 from grail.client.guards import old_handles
 from grail.client.guards.names import NameKind
 from grail.client.keys import folder
-from grail.client.lists.entries import ParsedEntries
-from grail.client.maps import first_entries
 from grail.client.orders.views import OrderCancellation
-from grail.client.prices.interchangeable import check_prices_distinct
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.interfaces.constructors import check_no_constructor
-from grail.contract.app_class.interfaces.signatures import find_child_classes
+from grail.contract.app_class.swaps import EXCHANGE_FIELD
 from grail.contract.app_class.utxo_classes import get_own_tokens
-from grail.contract.compiled.description import SATS, Description, Method
-from grail.contract.datatypes.abi.composites import PriceType
 from grail.contract.datatypes.own_tokens.fields import make_token_names
 from grail.contract.measure import recording
 from grail.contract.pooled_app import PooledApp
 from grail.errors import GrailError, InvalidInput
 from grail.payments.checks import stored_apps
+from grail.payments.multipart.sending import can_sign_now
 from grail.payments.operation import (
     check_has_idempotency_key,
     parse_idempotency_key,
@@ -88,15 +90,11 @@ from grail.payments.prepared_store import NewContract
 from grail.payments.receipt import Receipt
 from grail.payments.recovery import has_paid
 from grail.payments.send import Payer
-from grail.payments.session import Session
 from grail.protocol.charms.app import App, Contract
 from grail.quorum.app_uploads import AppFiles
-from grail.types import Txid
-from grail.user_input.quantities import SLIPPAGE, has_amount_text
+from grail.user_input.quantities import SLIPPAGE
 from grail.wallet.account import WatchOnlyAccount
-
-NOWHERE = Contract(bytes(32), bytes(32))
-"""Placeholder for the contract of an app that is not deployed yet."""
+from grail.wallet.names import Pool
 
 
 class Deployer(NameGiver, Protocol):
@@ -174,7 +172,7 @@ async def use(
     else:
         call = ActionCall.of(action, args, kwargs)
         app_action = call.action
-        await _refresh_for_amounts(app_action.app, app_action.method, call.given, call.named)
+        await refresh_for_amounts(app_action.app, app_action.method, call.given, call.named)
         reader = app_action.app.reader
         arguments = reader.read(app_action.method, call.given, call.named, allow_max=True)
     app = app_action.app.for_wallet(wallet)
@@ -186,14 +184,6 @@ async def use(
 
 def _omit_none(**options: object) -> dict[str, Any]:
     return {name: value for name, value in options.items() if value is not None}
-
-
-async def _refresh_for_amounts(app: AsyncDeployedApp, method: Method, *values: object) -> None:
-    """Read the chain if an argument may be an amount of a new token, or a standing price."""
-    types = method.types.values()
-    needs_state = any(type_.children or isinstance(type_, PriceType) for type_ in types)
-    if needs_state or has_amount_text(*values):
-        await app.session.refresh()
 
 
 @tracks_payments
@@ -213,7 +203,7 @@ async def deploy(
     is_repeat = isinstance(once, str) and has_paid(wallet.session, wallet.account.script, once)
     if constructor_values is None and not is_repeat:
         check_no_constructor(app)
-    description = _compile_class(app, progress=wallet.shown, is_new=not is_repeat)
+    description = compile_class(app, progress=wallet.shown, is_new=not is_repeat)
     description = recording.record_deployment(app, description)
     keywords = parameters | _omit_none(name=name, fee_limit=fee_limit, once=once, fee_rate=fee_rate)
     options, values = split_deploy_keywords(app, description, constructor_values, keywords)
@@ -230,27 +220,33 @@ async def deploy(
     session = wallet.session
     if not is_repeat:
         read_declarations(app, description, is_new=True)  # before they are read with a warning
-    deployment = await _read_deployment(session, app, description, values, options)
+    deployment = await read_deployment(session, app, description, values, options)
     if not is_repeat:
-        _check_family_prices(session, deployment)
+        check_family_prices(session, deployment)
+        callee_checks.check_deploy(session, app, deployment.arguments.private)
+    adapters, new_adapters = await read_adapters(wallet, deployment, has_keys=ceremony is not None)
     if ceremony is not None:
-        deployment = await _attach_keys(wallet, deployment, ceremony)
+        deployment, new_adapters = await attach_keys(wallet, deployment, new_adapters, ceremony)
     vk = deployment.description.compiled.vk
     handle = AsyncDeployedApp(session, deployment.description, Contract(bytes(32), vk))
-    await _store_app(handle, deployment, is_repeat=is_repeat)
+    await store_app(handle, deployment, is_repeat=is_repeat)
+    adapters += [await plan_adapter(session, adapter) for adapter in new_adapters]
 
     minters: dict[str, NewApp] = {}
-    if deployment.minters:
+    if deployment.minters or adapters:
         if not is_repeat:
             handle.first_shares(deployment.arguments)  # if `start` refuses, nothing is paid
             check_has_idempotency_key(once)
-        minter = deployment.minters[0]
-        terms = DeployTerms(
-            vk, minter.compiled.vk, (*get_own_tokens(app),), name, once, fee_rate, fee_limit
-        )
+        minter = next(iter(deployment.minters), None)
+        minter_vk = b"" if minter is None else minter.compiled.vk
+        terms = DeployTerms(vk, minter_vk, (*get_own_tokens(app),), name, once, fee_rate, fee_limit)
+        terms = replace(terms, adapters=tuple(adapters))
+        if terms.missing_adapters and once is None and not can_sign_now(wallet):
+            raise _make_missing_key_error(f"{app.__name__} needs a new adapter")
         if ceremony is None:  # Retry could not upload the ceremony's keys
             terms = terms.with_public_arguments(deployment.description, deployment.arguments)
-        call = OwnTokenDeploy(wallet, handle, minter, deployment.arguments, terms, step_key)
+        rules = {each.description.compiled.vk: each.description for each in new_adapters}
+        call = MultipartDeploy(wallet, handle, minter, deployment.arguments, terms, step_key, rules)
         minters, receipt = await call.send()
     else:
         operation = await handle.call(
@@ -272,23 +268,50 @@ async def deploy(
     if name is not None:
         await wallet.named(receipt)
     new_apps = [(handle, receipt), *minters.values()][:2]  # minters share their files
-    await _upload_apps(wallet, new_apps, deployment.family, has_keys=ceremony is not None)
+    await upload_new_apps(wallet, new_apps, deployment.family, has_keys=ceremony is not None)
     return handle
 
 
-def _compile_class(
-    app: type[PooledApp], *, progress: bool = True, is_new: bool = True
-) -> Description:
-    from grail.contract.pipeline.pooled_compiler import describe, describe_for_deploy  # slow import
-
-    try:
-        return (describe_for_deploy if is_new else describe)(app, progress=progress)
-    except InvalidInput as error:
-        from grail.client.orders.deploying import explain_compile_error
-
-        if (explained := explain_compile_error(app, error)) is error:
-            raise
-        raise explained from error
+@tracks_payments
+async def adapt(
+    wallet: Deployer,
+    exchange: Pool,
+    *,
+    keys: str | Path | None = None,
+    fee_rate: int | None = None,
+    fee_limit: int | None = None,
+    once: str | None = None,
+) -> AsyncDeployedApp:
+    """Return an exchange as a `grail.Exchange`. See `Wallet.adapt`."""
+    SendOptions.read(once, fee_rate, fee_limit)
+    session = wallet.session
+    await session.refresh()
+    opened = await open_exchange(session, wallet.labels.contract(exchange, "app"))
+    if not needs_adapter(opened):
+        return opened
+    contract = opened.contract
+    if keys is None and (
+        known := known_adapters.find_known_adapter(session, contract, has_ceremony=False)
+    ):
+        return await find_app(session, known)
+    adapter = await read_adapter(wallet, opened)
+    if keys is not None:
+        adapter, _ = await attach_keys(wallet, adapter, (), folder.read_folder_path(keys))
+    if (identity := (await plan_adapter(session, adapter)).identity) is not None:
+        return await find_app(session, Contract(identity, adapter.description.compiled.vk))
+    parameters = {EXCHANGE_FIELD: contract.token, **_omit_none(keys=keys)}
+    handle = await deploy(
+        wallet,
+        adapter.app,
+        parameters,
+        name=None,
+        fee_limit=fee_limit,
+        once=once,
+        fee_rate=fee_rate,
+    )
+    known_adapters.give_name(session, contract, handle.contract)
+    await session.refresh()  # the next call looks for it
+    return handle
 
 
 def _choose_step_key(
@@ -307,12 +330,16 @@ def _choose_step_key(
             hint="pass a signer to net.import_wallet, or deploy from a wallet with a key",
         )
     if once is None and get_own_tokens(app):
-        raise InvalidInput(
-            f"{app.__name__} issues tokens, so its deploy takes several PSBTs and a `once` key",
-            hint="add once=KEY or --once KEY. Then repeat the call after each submit, until the "
-            "app is deployed",
-        )
+        raise _make_missing_key_error(f"{app.__name__} issues tokens")
     return None if once is None else sha256(parse_idempotency_key(once).encode()).hexdigest()
+
+
+def _make_missing_key_error(reason: str) -> InvalidInput:
+    return InvalidInput(
+        f"{reason}, so its deploy takes several PSBTs and a `once` key",
+        hint="add once=KEY or --once KEY. Then repeat the call after each submit, until the "
+        "app is deployed",
+    )
 
 
 async def register_submitted(
@@ -333,126 +360,6 @@ async def register_submitted(
         await stored_apps.upload_apps(session, new_files, is_new=True)
 
 
-@dataclass(frozen=True)
-class _Deployment:
-    """A checked deploy, before anything is stored or paid.
-
-    - `packed`: the description's bytes, if the first entries of `maps` were packed with it.
-    - `minters`: the description of the apps that mint its own tokens, if it has any.
-    - `family`: the apps that it can deploy, at any depth.
-    - `callees`: the stored numbers of the apps that hosts must have before it is paid.
-    """
-
-    app: type[PooledApp]
-    description: Description
-    arguments: Arguments
-    maps: Sequence[ParsedEntries]
-    packed: bytes | None
-    minters: Sequence[Description]
-    family: Sequence[Description]
-    callees: Sequence[int]
-
-
-async def _read_deployment(
-    session: Session,
-    app: type[PooledApp],
-    description: Description,
-    values: Mapping[str, object],
-    options: Mapping[str, object],
-) -> _Deployment:
-    """Read a deploy's values, check them against the chain, and warn of likely mistakes."""
-    from grail.contract.pipeline.pooled_compiler import describe
-
-    tokens = get_own_tokens(app)
-    minters = [*map(describe, {token.minter for token in tokens.values()})]
-    description = AsyncDeployedApp(session, description, NOWHERE).with_class(app)
-    handle = AsyncDeployedApp(session, description, NOWHERE)
-    if first_entries.find_deploy_maps(description) or find_deploy_lists(description):
-        await session.refresh()  # a list's cells may name a new token
-    else:
-        await _refresh_for_amounts(handle, description.method(DEPLOY), values)
-    parsed = DeployArguments.from_values(app, handle.reader, values, options)
-    placeholder_ids = {field: index for index, field in enumerate(tokens, 1)}
-    arguments = own_tokens.with_token_ids(parsed.arguments, placeholder_ids)  # until they exist
-    app_fields = {field: type_ for field, type_ in description.apps.items() if field not in tokens}
-    await related_apps.check_app_field_classes(
-        session, replace(description, apps=app_fields), arguments.private
-    )
-    await related_apps.check_app_value_interfaces(session, app, arguments.private)
-    maps = await anyio.to_thread.run_sync(parsed.read_maps)
-    maps = handle.reader.check_lists(maps, arguments)
-    pays_in = first_entries.can_deploy_pay_in(description)
-    first_entries.report_entries(
-        [*parsed.lists, *maps], session.ledger.owner_script, pays_in=pays_in
-    )
-    packed = None
-    if maps:
-        description, packed = await anyio.to_thread.run_sync(
-            first_entries.pack_with_entries, description, maps
-        )
-        handle = AsyncDeployedApp(session, description, NOWHERE)
-    exchanges = await list_markets(session) if parsed.has_first_price else ()
-    parsed.warn_of_terms(lambda: handle.first_shares(arguments), exchanges)
-    family = children.describe_descendants(app, description)
-    callees = [arguments.private[field] for field in app_fields if pays_in]
-    return _Deployment(app, description, arguments, maps, packed, minters, family, callees)
-
-
-def _check_family_prices(session: Session, deployment: _Deployment) -> None:
-    """Raise `InvalidInput` if a new app, or one that it deploys, cannot tell two prices apart."""
-    from grail.contract.pipeline.pooled_compiler import trace_trials
-
-    def check(app: Any, description: Description, values: Mapping[str, int]) -> None:
-        declarations = read_declarations(app, description, is_new=True)
-        check_prices_distinct(description, declarations, values, lambda: trace_trials(app).runs)
-        child_vks = description.compiled.bundle.children
-        by_name = {each.name: each for each in deployment.family if each.compiled.vk in child_vks}
-        for child_class in find_child_classes(app) if by_name else ():
-            if child := by_name.get(child_class.__name__):
-                check(child_class, child, {})
-
-    values = {**deployment.arguments.private, SATS: session.labels.zkbtc.fe}
-    check(deployment.app, deployment.description, values)
-
-
-async def _attach_keys(wallet: Deployer, deployment: _Deployment, ceremony: Path) -> _Deployment:
-    """Give the app, its minters and its descendants the keys of a ceremony."""
-    description, *others = await folder.attach_ceremony_keys(
-        [deployment.description, *deployment.minters, *deployment.family],
-        ceremony,
-        show_progress=wallet.shown,
-    )
-    minters = others[: len(deployment.minters)]
-    description, *family = children.link_child_vks([description, *others[len(minters) :]])
-    return replace(deployment, description=description, minters=minters, family=family)
-
-
-async def _store_app(handle: AsyncDeployedApp, deployment: _Deployment, *, is_repeat: bool) -> None:
-    """Store what this machine needs to use the app without its class."""
-    from grail.contract.pipeline.pooled_compiler import packed_description
-
-    session = handle.session
-    app = deployment.app
-    description = deployment.description
-    vk = description.compiled.vk
-    if session.known_apps.get_description(vk) is None:
-        raw = deployment.packed or await anyio.to_thread.run_sync(packed_description, description)
-        session.known_apps.save_app(description.compiled.bundle, raw)
-    await children.store_descriptions(session, [*deployment.family, *deployment.minters])
-    if not is_repeat:
-        await _check_hosts_can_store(
-            session, [description, *deployment.minters], deployment.callees
-        )
-    store_return_types(session, description)
-    store_record_defaults(session.store, description, handle.reader)
-    children.store_family_declarations(session, app, description, deployment.family)
-    local_trust.record_deploy(session, description, app)
-    store_rule_lines(session.store, description)
-    numbers = deployment.arguments.flatten().values()
-    store_owner_scripts(session, vk, deployment.maps, numbers)
-    session.known_apps.save_docstring(vk, cleandoc(vars(app).get("__doc__") or ""))
-
-
 async def _name_own_tokens(
     wallet: Deployer, app_name: str | None, minters: Mapping[str, NewApp]
 ) -> None:
@@ -460,39 +367,6 @@ async def _name_own_tokens(
         minter, receipt = minters[field]
         previous_holder = find_replaced_holder(wallet.session, name, "app")
         await _register_new_app(wallet, receipt, minter.contract.vk, name, previous_holder)
-
-
-async def _upload_apps(
-    wallet: Deployer, new_apps: Sequence[NewApp], family: Sequence[Description], *, has_keys: bool
-) -> None:
-    """Give the hosts the files of new apps. `family` has the descendants of the first one."""
-    session = wallet.session
-    files = (
-        session.known_apps.list_family_files(app.description.compiled.bundle, receipt.txid)
-        for app, receipt in new_apps
-    )
-    await stored_apps.upload_apps(session, [*chain(*files)], is_new=True)
-    if has_keys:
-        for app, receipt in new_apps:
-            await _upload_proving_keys(wallet, app, receipt)
-        _, receipt = new_apps[0]
-        for child in reversed(family):  # a host takes a child only after its factory
-            await _upload_proving_keys(wallet, AsyncDeployedApp(session, child, NOWHERE), receipt)
-
-
-async def _check_hosts_can_store(
-    session: Session, descriptions: Sequence[Description], callees: Sequence[int]
-) -> None:
-    """Raise unless enough hosts have capacity for the new apps, and store the `callees`."""
-    files = (
-        session.known_apps.list_family_files(
-            description.compiled.bundle, Txid(bytes(32)), with_keys=True
-        )
-        for description in descriptions
-    )
-    await stored_apps.check_storage_capacity(session, [*chain(*files)])
-    tokens = filter(None, map(session.ledger.token, callees))
-    await stored_apps.ensure_apps_stored(session, (token.contract for token in tokens))
 
 
 async def _register_new_app(
@@ -507,19 +381,3 @@ async def _register_new_app(
     if holder is not None and holder[1] == previous_holder:
         release_name(wallet.labels, *holder)
     return await wallet.made(receipt, vk, name)
-
-
-async def _upload_proving_keys(wallet: Payer, app: AsyncDeployedApp, receipt: Receipt) -> None:
-    """Upload the keys to the hosts. A failure is only a warning, since the app is deployed."""
-    compiled = app.description.compiled
-    zkeys = {action: circuit.pk for action, circuit in compiled.circuits.items()}
-    upload = await sending.upload_keys(
-        wallet.session, app.name, compiled.bundle, receipt.txid, zkeys, show_progress=wallet.shown
-    )
-    if upload.faults:
-        warnings.warn(
-            f"{app.name} is deployed, but only {upload.kept} of {len(upload.hosts)} hosts have its "
-            f"proving keys, and other users need at least one: {upload.faults}. "
-            "Send them again with app.send_keys(), or `grail app keys APP --send`",
-            stacklevel=2,
-        )

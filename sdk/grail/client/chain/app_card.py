@@ -7,10 +7,11 @@ from itertools import chain, islice
 
 from grail.client.app_coins import CoinView
 from grail.client.async_app import AsyncDeployedApp
+from grail.client.chain.apps.main_versions import iter_main_versions
 from grail.client.chain.apps.outdated_handles import explain_outdated
 from grail.client.chain.exchanges.markets import build_current_market
 from grail.client.chain.exchanges.price_history import PastPrices
-from grail.client.chain.history_reader import iter_actions_at, iter_main_outpoints
+from grail.client.chain.history_reader import iter_actions_at
 from grail.client.chain.metrics.chain_source import ChainSource
 from grail.client.exchanges.market import Quotes
 from grail.client.metrics.source import MetricSource
@@ -53,8 +54,8 @@ class ChainApp:
 
     def list_recent_calls(self) -> Sequence[AppEvent]:
         """See `AppSource`."""
-        outpoints = islice(iter_main_outpoints(self._app), CHART_CALLS)
-        return list(iter_actions_at(self._app, outpoints))[::-1]
+        versions = islice(iter_main_versions(self._app), CHART_CALLS)
+        return list(iter_actions_at(self._app, versions))[::-1]
 
     def open_metrics(self) -> MetricSource:
         """See `AppSource`."""

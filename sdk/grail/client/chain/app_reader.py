@@ -25,9 +25,12 @@ from grail.client.app_coins import (
 from grail.client.app_results import Renamed
 from grail.client.apps.amount_declarations import Declarations, load_declarations, read_declarations
 from grail.client.arguments.app_arguments import ArgumentReader, Arguments, CoinHandle
-from grail.client.chain.apps import opening, owners, related_apps
+from grail.client.chain.apps import known_adapters, opening, owners, related_apps
 from grail.client.chain.maps.index import load_trees_at
 from grail.client.chain.prices.feeds import StoredPrices
+from grail.client.chain.stolen_funds import is_destroyed
+from grail.client.prices.feed import CalleeFeeds, PriceFeed
+from grail.client.prices.forwarding import find_forwarded_prices
 from grail.contract.app_class.call import STATE
 from grail.contract.compiled.description import Description, ExecutionPath, Method, Outcome
 from grail.contract.datatypes.abi.composites import ForeignCoinType
@@ -50,7 +53,6 @@ from grail.errors import (
     Unsatisfied,
 )
 from grail.payments import hints
-from grail.payments.block_state import charms_at
 from grail.payments.hints import OPEN_ESCROW_HINT, WAIT_FOR_BLOCK_HINT
 from grail.payments.session import Session
 from grail.protocol.charms.app import App, Contract
@@ -63,6 +65,7 @@ from grail.wallet.coins import Coin
 from grail.wallet.ledger import Tokens
 from grail.wallet.named_values import Gets
 from grail.wallet.payee import Payee
+from grail.wallet.tx_stages import list_made_coins, list_spent_coins, list_stages
 
 MAX_VISITS = 2 * MAX_CONTRACTS
 """Maximum number of times that one look at an app follows the fields of an app, at all depths.
@@ -99,6 +102,8 @@ class AppReader:
             read_state=self._read_stored_state,
             get_declarations=lambda: self._amount_declarations,
             price_backend=StoredPrices(session, lambda: self.contract),
+            callee_feeds=CalleeFeeds(find_forwarded_prices, self._open_callee_feed),
+            resolve_exchange=partial(known_adapters.resolve_exchange, session, description),
         )
         self._others: dict[Contract, AppReader] = {}
         self._opener = opening.make_opener(session, partial(AppReader, session))
@@ -195,6 +200,12 @@ class AppReader:
             scripts = self.session.ledger.record.guarded(self.contract, self.session.network)
             if hint := hints.format_missing_bundles_hint(self.session, scripts):
                 raise InvalidInput(f"this machine cannot find {self.name}'s main UTXO", hint=hint)
+            if is_destroyed(self.session, self.contract):
+                raise InvalidInput(
+                    f"a theft has destroyed {self.name}: a quorum signed a transaction that spent "
+                    "its main UTXO against its rules",
+                    hint="use another app: no action of this one can run any more",
+                )
             raise InvalidInput(
                 f"{self.name} is not on this network",
                 hint="deploy it here: it belongs to another network, or its deployment was undone",
@@ -262,6 +273,14 @@ class AppReader:
             for field_index, peer in contracts.items()
             if peer in self._others
         }
+
+    def _get_peer(self, contract: Contract) -> AppReader:
+        """Return an app that a field names. `now` must have found it."""
+        return self._others[contract]
+
+    def _open_callee_feed(self, field_index: int) -> PriceFeed | None:
+        peer = self._get_peer_readers(self.now().pool_fields, count()).get(field_index)
+        return None if peer is None else peer.reader.prices
 
     async def open_others(self, visits: Iterator[int] | None = None) -> None:
         """Fetch the missing descriptions of the apps that this app names, at any depth."""
@@ -387,17 +406,23 @@ class AppReader:
         nft = self.contract.nft
         views = self.views(self.now())
         serial = serial_of(views.of(coin))
-        version = [coin]
-        while version:
-            yield version[0]
-            tx = ledger.ever_seen(version[0].outpoint.txid)
-            spent = [
-                Coin(outpoint, parent.outputs[outpoint.vout], charms)
-                for outpoint in (txin.outpoint for txin in (tx.inputs if tx else ()))
-                if nft in (charms := charms_at(self.session, outpoint))
-                and (parent := ledger.ever_seen(outpoint.txid)) is not None
-            ]
-            version = [candidate for candidate in spent if serial_of(views.of(candidate)) == serial]
+
+        def find_coin(coins: Iterable[Coin]) -> Coin | None:
+            app_coins = (each for each in coins if nft in each.charms)
+            return next((each for each in app_coins if serial_of(views.of(each)) == serial), None)
+
+        version = coin
+        yield version
+        while tx := ledger.ever_seen(version.outpoint.txid):
+            stages = reversed(list_stages(ledger, tx))
+            changes = [stage for stage in stages if find_coin(list_made_coins(stage))]
+            for stage in changes:
+                if (spent := find_coin(list_spent_coins(stage))) is None:  # it opens the coin
+                    return
+                version = spent
+                yield version
+            if not changes:
+                return
 
     def escrows(self, among: Iterable[OutPoint] | None = None) -> dict[OutPoint, OpenEscrow]:
         """The open escrows for this app by outpoint, the oldest first, as of the last refresh."""
@@ -535,15 +560,9 @@ class AppReader:
     def _view_coins_after(self, planned: Planned) -> list[CoinView]:
         """The users' guarded coins after a planned action, with query results as fields."""
         views = self.views(planned.app)
-        built = planned.built
         nft = self.contract.nft
         coins = views.after(planned.outcome)[1:]
-        assert built.spell is not None  # every action has one
-        outputs = [
-            Coin(built.tx.outpoint(vout), built.tx.outputs[vout], charms)
-            for vout, charms in enumerate(built.spell.outs)
-            if nft in charms
-        ]
+        outputs = planned.list_made_coins(self.contract)
         views_by_serial = {serial_of(view): view for view in map(views.of, outputs)}
         main_utxos = [coin for coin in outputs if kind_of(coin.charms[nft]) == 0]
         if len(main_utxos) != 1:
@@ -595,7 +614,7 @@ class AppReader:
             private |= method.types[name].inputs(name, price, self.reader)
         foreign = dict[str, Coin]()
         for name, (field_index, handle) in arguments.foreign.items():
-            peer = self._others[follow_route(self.now(), (field_index,)).contract]
+            peer = self._get_peer(follow_route(self.now(), (field_index,)).contract)
             class_names = [coin_class.name for coin_class in peer.description.coins]
             kind = class_names.index(cast(ForeignCoinType, method.types[name]).coin)
             coin = foreign[name] = peer._resolve_coin_handle(replace(handle, kind=kind))  # noqa: SLF001 -- the same class

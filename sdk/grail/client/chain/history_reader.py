@@ -7,15 +7,13 @@ from grail.runtime.lazy_imports import NON_STANDARD_MODULES
 __lazy_modules__ = NON_STANDARD_MODULES
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from itertools import islice, takewhile
-from typing import Any, cast
 
-from grail.bitcoin.tx import Tx
 from grail.client.async_app import AsyncDeployedApp
-from grail.client.chain.app_reader import AppReader
-from grail.client.chain.apps import past_calls
+from grail.client.chain.apps import known_adapters, past_calls
+from grail.client.chain.apps.main_versions import MainVersion, iter_main_versions
 from grail.client.results.app_history import (
     AppEvent,
     AppHistory,
@@ -25,11 +23,10 @@ from grail.client.results.app_history import (
     read_history_limits,
     read_since_argument,
 )
-from grail.payments.block_state import charms_at
-from grail.protocol.charms import spell
-from grail.protocol.charms.app import TOKEN, App, script_fe
-from grail.protocol.charms.state import kind_of
-from grail.types import OutPoint, TxOut
+from grail.protocol.charms.app import TOKEN, App, Contract, script_fe
+from grail.protocol.charms.stages import TxStage
+from grail.wallet.coins import Coin
+from grail.wallet.tx_stages import list_made_coins, list_spent_coins
 
 
 async def history(
@@ -57,60 +54,65 @@ async def history(
     if not bookmark.is_intact(ledger):
         raise make_reorg_error(app.name)
 
-    def is_new(outpoint: OutPoint) -> bool:
-        if outpoint == bookmark.read or outpoint.txid == bookmark.action:
+    def is_new(version: MainVersion) -> bool:
+        if version.coin.outpoint == bookmark.read or version.txid == bookmark.action:
             return False
-        height = ledger.confirmed_at(outpoint.txid) or ledger.height + 1
+        height = ledger.confirmed_at(version.txid) or ledger.height + 1
         return bookmark.action is not None or height > bookmark.above
 
-    def iter_new_outpoints() -> Iterator[OutPoint]:
-        new_outpoints = takewhile(is_new, iter_main_outpoints(app))
-        return (
-            outpoint
-            for outpoint in new_outpoints
-            if ledger.confirmations(outpoint.txid) >= confirmations
-        )
+    def iter_new_versions() -> Iterator[MainVersion]:
+        versions = takewhile(is_new, iter_main_versions(app))
+        return (each for each in versions if ledger.confirmations(each.txid) >= confirmations)
 
     # one for the bookmark
-    rows = [*islice(iter_actions_at(app, iter_new_outpoints()), 1 if most == 0 else most)]
+    rows = [*islice(iter_actions_at(app, iter_new_versions()), 1 if most == 0 else most)]
     height = next((row.height for row in rows if row.height is not None), None)
     result = AppHistory(reversed(rows[:most]))
     result._bookmark = bookmark._replace(  # noqa: SLF001 -- hidden from users, who pass the history as `since`
-        read=next(iter_new_outpoints(), bookmark.read),
+        read=next((version.coin.outpoint for version in iter_new_versions()), bookmark.read),
         action=rows[0].txid if rows else bookmark.action,
         block=bookmark.block if height is None else (height, ledger.block(height)[0]),
     )
     return result
 
 
-def _find_sender_script(app: AsyncDeployedApp, tx: Tx, tx_spell: spell.Spell) -> bytes | None:
+def _find_sender_script(app: AsyncDeployedApp, stage: TxStage) -> bytes | None:
     """The script of the action's signer, or else the one script of all coins that users added."""
     ledger = app.session.ledger
     network = app.session.network
-    scripts = [
-        parent.outputs[txin.outpoint.vout].script
-        if (parent := ledger.ever_seen(txin.outpoint.txid))
-        else None
-        for txin in tx.inputs
-    ]
-    if signers := tx_spell.inputs(app.contract).signers:
+    spell = stage.spell
+    scripts = [coin.script or None for coin in stage.prevouts]  # None if it is unknown
+    if trader := _find_trader_behind_adapter(app, stage):
+        return app.session.context().guard(trader).script_pubkey
+    if signers := spell.inputs(app.contract).signers:
         return scripts[signers[0]]
-    if caller := past_calls.find_callers(app.session, tx, tx_spell).get(app.contract):
+    if caller := past_calls.find_callers(app.session, stage).get(app.contract):
         return app.session.context().guard(caller).script_pubkey
     guarded_scripts = {
-        s for contract in tx_spell.contracts for s in ledger.record.guarded(contract, network)
+        s for contract in spell.contracts for s in ledger.record.guarded(contract, network)
     }
-    escrows = {
-        row.input for contract in tx_spell.contracts for row in tx_spell.inputs(contract).rows
-    }
+    skipped = {row.input for contract in spell.contracts for row in spell.inputs(contract).rows}
+    if not stage.is_whole:
+        skipped.add(0)  # the purse
     user_scripts = {
-        s for index, s in enumerate(scripts) if s not in guarded_scripts and index not in escrows
+        s for index, s in enumerate(scripts) if s not in guarded_scripts and index not in skipped
     }
     return user_scripts.pop() if len(user_scripts) == 1 else None
 
 
+def _find_trader_behind_adapter(app: AsyncDeployedApp, stage: TxStage) -> Contract | None:
+    """Return the app whose `tx.swap` has reached this exchange through an adapter, if any."""
+    if app.description.trades is None or len(stage.actions) < 3:
+        return None
+    callers = past_calls.find_callers(app.session, stage)
+    if (caller := callers.get(app.contract)) is None or caller not in callers:
+        return None
+    is_adapter = known_adapters.find_adapted_exchange(app.session, caller) == app.contract
+    return callers[caller] if is_adapter else None
+
+
 def _compute_sender_flows(
-    app: AsyncDeployedApp, tx: Tx, tx_spell: spell.Spell, sender: bytes | None
+    app: AsyncDeployedApp, stage: TxStage, sender: bytes | None
 ) -> dict[App | None, int]:
     """Return the sender's net gain from an action, by token. The key of sats is None.
 
@@ -118,90 +120,55 @@ def _compute_sender_flows(
     the app or went to others. So other apps in the transaction and the fee do not count, but its
     callees do.
     """
-    session = app.session
-    public_inputs = tx_spell.inputs(app.contract)
-    part = past_calls.CallFootprint.from_tx(session, tx, tx_spell, app.contract)
+    public_inputs = stage.spell.inputs(app.contract)
+    part = past_calls.CallFootprint.from_stage(app.session, stage, app.contract)
     escrows = {row.input for row in public_inputs.rows}
     payment_indices = {*part.payment_indices, *(row.output for row in public_inputs.rows)}
     flows: Counter[App | None] = Counter()
 
-    def add_output(sign: int, output: TxOut, charms: Mapping[App, Any]) -> None:
-        flows[None] += sign * output.sats
-        flows.update({token: sign * n for token, n in charms.items() if token.tag == TOKEN})
+    def add_coin(sign: int, coin: Coin) -> None:
+        flows[None] += sign * coin.sats
+        flows.update({token: sign * n for token, n in coin.charms.items() if token.tag == TOKEN})
 
-    for index, txin in enumerate(tx.inputs):
-        charms, parent = (
-            charms_at(session, txin.outpoint),
-            session.ledger.ever_seen(txin.outpoint.txid),
-        )
-        flows.subtract({token: charms.get(token, 0) for token in part.tokens})
-        prevout = None if parent is None else parent.outputs[txin.outpoint.vout]
-        if prevout is not None and (prevout.script in part.scripts or index in escrows):
-            add_output(1, prevout, charms)
-    for index, (output, charms) in enumerate(zip(tx.outputs, tx_spell.outs, strict=False)):
-        flows.update({token: cast("int", charms.get(token, 0)) for token in part.tokens})
-        if not part.nfts.isdisjoint(charms) or (
-            index in payment_indices and output.script != sender
+    for index, coin in enumerate(list_spent_coins(stage)):
+        flows.subtract({token: coin.units(token) for token in part.tokens})
+        if coin.output.script in part.scripts or index in escrows:
+            add_coin(1, coin)
+    for index, coin in enumerate(list_made_coins(stage)):
+        flows.update({token: coin.units(token) for token in part.tokens})
+        if not part.nfts.isdisjoint(coin.charms) or (
+            index in payment_indices and coin.output.script != sender
         ):
-            add_output(-1, output, charms)
+            add_coin(-1, coin)
     return {token: units for token, units in flows.items() if units}
 
 
-def iter_main_outpoints(app: AppReader) -> Iterator[OutPoint]:
-    """Yield the outpoint of the app's main UTXO, then each earlier one, back to the deploy."""
-    main_utxo = app.now().pool
-    nft = app.contract.nft
-    ledger = app.session.ledger
-    assert main_utxo is not None
-    outpoint: OutPoint | None = main_utxo.outpoint
-    while outpoint is not None:
-        tx = ledger.ever_seen(outpoint.txid)
-        if tx is None or nft not in charms_at(app.session, outpoint):
-            return
-        yield outpoint
-        inputs = (txin.outpoint for txin in tx.inputs)
-        states = ((spent, charms_at(app.session, spent).get(nft)) for spent in inputs)
-        outpoint = next((spent for spent, state in states if state and kind_of(state) == 0), None)
-
-
-def iter_actions_at(app: AsyncDeployedApp, outpoints: Iterable[OutPoint]) -> Iterator[AppEvent]:
-    """Yield the actions that created these outpoints of `iter_main_outpoints`."""
+def iter_actions_at(app: AsyncDeployedApp, versions: Iterable[MainVersion]) -> Iterator[AppEvent]:
+    """Yield the actions that made these versions of the main UTXO."""
     chain = app.now()
     ledger = app.session.ledger
     main_utxo = chain.pool
     views = app.views(chain)
     assert main_utxo is not None
-    for outpoint in outpoints:
-        txid = outpoint.txid
-        tx = ledger.ever_seen(outpoint.txid)
-        charms = charms_at(app.session, outpoint)
-        if tx is None or app.contract.nft not in charms:
-            return
-        coin = replace(
-            main_utxo, outpoint=outpoint, output=tx.outputs[outpoint.vout], charms=charms
-        )
-        tx_spell = spell.parse(tx)
-        contract = app.contract
-        assert tx_spell is not None  # every action of an app has a spell
-        numbers = [p.action for p in tx_spell.proofs if tx_spell.contracts[p.contract] == contract]
-        if not numbers:  # another app has only read this one
+    for version in versions:
+        stage = version.stage
+        if (number := stage.actions.get(app.contract)) is None:  # another app has only read it
             continue
-        [number] = numbers
+        made = version.coin
+        coin = replace(main_utxo, outpoint=made.outpoint, output=made.output, charms=made.charms)
         name = app.description.compiled.bundle.actions[number].name.partition(".")[0]
-        script = _find_sender_script(app, tx, tx_spell)
+        script = _find_sender_script(app, stage)
         sender = None if script is None else views.owner(script_fe(script))
-        height = ledger.confirmed_at(txid)
-        flows = _compute_sender_flows(app, tx, tx_spell, script)
+        flows = _compute_sender_flows(app, stage, script)
         gets = dict(sorted((chain.shown(token), n) for token, n in flows.items() if token))
         gets |= {"sats": flows[None]} if None in flows else {}
-        state = views.of(coin)
-        published = views.published(coin)
         yield AppEvent(
-            height,
+            ledger.confirmed_at(stage.txid),
             name,
-            txid,
-            state,
+            stage.txid,
+            views.of(coin),
             sender,
             gets=app._label_amounts(gets),  # noqa: SLF001 -- as in a receipt
-            **published,
+            stage=stage.index,
+            **views.published(coin),
         )

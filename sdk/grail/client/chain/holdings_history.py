@@ -13,6 +13,7 @@ from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.apps.callees import read_coin_changes
 from grail.client.overview.series import is_escrow, sum_holdings
 from grail.client.results.app_history import AppEvent
+from grail.wallet.tx_stages import find_stage
 
 
 def trace_holdings(
@@ -28,8 +29,8 @@ def trace_holdings(
     totals = [Counter(state.holds) + guarded]
     for event in reversed(events):
         totals.append(Counter(event.state.holds) + guarded)
-        if has_guarded_coins and (tx := app.session.ledger.ever_seen(event.txid)):
-            changes = read_coin_changes(app.session, views, app.contract, tx)
+        if has_guarded_coins and (stage := find_stage(app.session.ledger, event.txid, event.stage)):
+            changes = read_coin_changes(views, app.contract, stage)
             guarded += sum_holdings(changes.before[1:])
             guarded -= sum_holdings(changes.after[1:])
     return totals[::-1]

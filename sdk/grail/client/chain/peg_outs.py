@@ -6,25 +6,29 @@ tell again.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import partial
 
 from grail.apps.zkbtc.peg_in import SETTLE
 from grail.apps.zkbtc.peg_out import draft_peg_out
 from grail.apps.zkbtc.peg_out_parts import (
+    check_peg_out_worth,
     check_total_fee,
     draft_parts,
     make_psbt_size_error,
     size_next_part,
+    verify_advised_minimum,
 )
 from grail.client.chain.max_amount.earlier_amount import find_earlier_amount
 from grail.client.chain.max_amount.whole_balance import FixedAmount, WholeBalance, resolve_amount
 from grail.client.results.peg_out_results import PegOutPreview, PegOutReceipt
+from grail.display import amount
 from grail.draft.assembled import Act, Assembled
 from grail.draft.draft import Purse
-from grail.draft.fee_limit import FeeLimit, check_worth
-from grail.errors import InvalidInput
+from grail.draft.fee_limit import FeeLimit
+from grail.errors import InsufficientFunds, InvalidInput
 from grail.node import cluster_limits
 from grail.payments import hints, recovery
 from grail.payments.coin_selection import find_earlier_attempts
@@ -67,14 +71,47 @@ async def preview_peg_out(
 
 
 async def draft_peg_outs(
-    wallet: Payer, units: int | str, pay_to: bytes, fee_rate: int | None
+    wallet: Payer,
+    units: int | str,
+    pay_to: bytes,
+    fee_rate: int | None,
+    fee_limit: FeeLimit | None = None,
 ) -> tuple[int, list[Assembled]]:
-    """Return the units that a peg-out would burn now, and its transactions."""
+    """Return the units that a peg-out would burn now, and its transactions.
+
+    With a `fee_limit`, this also checks their fee as the call does.
+    """
     session = wallet.session
     await session.refresh()
     burn = (await resolve_amount(wallet, units, session.zkbtc.token, b"")).measure()
     funding = session.purse(wallet.account.script, fee_rate=fee_rate)
-    return burn, _draft_all(session, funding, burn, pay_to)
+    with _explain_errors(session, funding, burn, pay_to):
+        parts = _draft_all(session, funding, burn, pay_to)
+        if fee_limit is not None:
+            check_total_fee(parts, burn, fee_limit.most)
+    return burn, parts
+
+
+@contextmanager
+def _explain_errors(session: Session, funding: Purse, burn: int, pay_to: bytes) -> Iterator[None]:
+    """Give a small peg-out a minimum that works, and tell a robbed vault from a busy one."""
+    app = session.apps.zkbtc
+    try:
+        with verify_advised_minimum(session.context(), app, session.vault(), funding, pay_to):
+            yield
+    except InsufficientFunds as exc:
+        coins = session.ledger.at(session.ledger.record.guarded(session.zkbtc, session.network))
+        backing = sum(coin.sats for coin in coins if not coin.charms)
+        balance = sum(coin.units(session.zkbtc.token) for coin in funding.coins)
+        if not backing < burn <= balance:
+            raise
+        raise InsufficientFunds(
+            f"the vault has only {amount(backing)} for {amount(burn, 'zkBTC')}: a theft has taken "
+            "bitcoin that backed zkBTC",
+            hint=f"peg out {amount(backing, 'zkBTC')} instead"
+            if backing
+            else "keep the zkBTC: it can be pegged out only if new deposits fill the vault",
+        ).with_code("vault_short", maximum=backing) from exc
 
 
 def _draft_all(session: Session, funding: Purse, burn: int, pay_to: bytes) -> list[Assembled]:
@@ -207,11 +244,12 @@ class _PegOutCall:
                 if earlier is not None:  # if nothing remains, this only repeats the earlier part
                     remaining = min(remaining, earlier) if remaining else earlier
             burn = size_next_part(vault, funding, token, remaining)
-            part = self._draft_part(vault, funding, burn)
-            if is_first and burn < remaining:
-                self._check_all_parts(funding, remaining)
-            elif is_first:
-                check_worth("a peg-out", remaining, part.fee, terms.fee_limit)
+            with _explain_errors(session, funding, remaining, terms.pay_to):
+                part = self._draft_part(vault, funding, burn)
+                if is_first and burn < remaining:
+                    self._check_all_parts(funding, remaining)
+                elif is_first:
+                    check_peg_out_worth(remaining, part.fee, terms.fee_limit)
             return part
 
         def begin_parts(_: Assembled) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 
-from grail.client.chain import merging, own_token_deploys
+from grail.client.chain import merging, multipart_deploys
 from grail.client.chain.app_calls import Deployer, register_submitted
 from grail.client.chain.peg_outs import send_peg_out
 from grail.errors import CoinsTaken, GrailError
@@ -46,9 +46,9 @@ async def _finish_merge(
 async def _finish_deploy(
     wallet: Deployer, record: MultipartRecord, _patience: float | None
 ) -> Sequence[Receipt]:
-    call = own_token_deploys.OwnTokenDeploy.from_record(wallet, record)
+    call = multipart_deploys.MultipartDeploy.from_record(wallet, record)
     minters, receipt = await call.send(record)
-    if minters:
+    if minters or call.terms.adapters:
         await register_submitted(wallet, receipt, call.list_new_contracts(minters))
     return [Receipt(**await wallet.named(receipt))]
 
@@ -56,7 +56,7 @@ async def _finish_deploy(
 _FINISHERS: dict[str, Finisher] = {
     PEG_OUT: _finish_peg_out,
     merging.OPERATION_NAME: _finish_merge,
-    own_token_deploys.KIND: _finish_deploy,
+    multipart_deploys.KIND: _finish_deploy,
 }
 """By `MultipartRecord.kind`."""
 

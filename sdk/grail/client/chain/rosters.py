@@ -70,7 +70,8 @@ async def books(session: Session) -> Reserves:
     guarded_scripts = {script for scripts in script_sets for script in scripts}
     coins = [coin for coin in ledger.at(guarded_scripts) if zkbtc.nft not in coin.charms]
     supply = sum(units(coin.charms, zkbtc.token) for coin in ledger.holders(zkbtc.token))
-    vault = tuple(coin for coin in coins if not coin.charms)
+    vault_scripts = ledger.record.guarded(zkbtc, session.network)
+    vault = tuple(coin for coin in coins if not coin.charms and coin.output.script in vault_scripts)
     app_coins = tuple(coin for coin in coins if coin.charms)
     epoch = ledger.record.epochs[-1]
     return Reserves(supply, vault, app_coins, epoch.number, epoch.start)

@@ -3,12 +3,15 @@
 Steps that pay each other's output have one bound together. A limit replaces the bound of the steps
 whose output leads to it, and a cycle that gains needs none. Tokens connect the steps, and not their
 order or their linked amounts: a step may spend what a later one gives.
+
+Each loss is measured from the prices before the block, and equal trades in the same pools count as
+one. So splitting a trade into steps neither evades the bound nor tightens it.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from fractions import Fraction
 from typing import NamedTuple
@@ -18,6 +21,7 @@ from grail.client.together.receipts import total
 from grail.display import amount
 from grail.display.amounts import short_amount
 from grail.errors import Refused
+from grail.protocol.charms.app import Contract
 
 ACCEPT_LOSS_HINT = "accept this loss with slippage={loss} or --slippage {loss}"
 
@@ -29,12 +33,14 @@ class BlockTrade:
     - `loss`: None if the steps are not a trade, or if the user has accepted their loss.
     - `has_minimum`: whether the call has its own `min_out`.
     - `can_reject`: whether a high loss rejects the block, or only warns.
+    - `pools`: the apps of the steps.
     """
 
     steps: range
     loss: TradeLoss | None = None
     has_minimum: bool = False
     can_reject: bool = True
+    pools: tuple[Contract, ...] = ()
 
 
 @dataclass(frozen=True, eq=False)
@@ -70,9 +76,9 @@ class ChainedLoss(NamedTuple):
             return f"in step {numbers[0]}, {self.loss.describe()}"
         loss, token = self.loss, self.loss.tokens[1]
         return (
-            f"steps {', '.join(numbers)} pay each other's output, and would get "
-            f"{amount(loss.amount_out, token)}, but {short_amount(loss.fair, token)} at the "
-            "current prices: this trade is large for its pools. "
+            f"steps {', '.join(numbers)} together would get {amount(loss.amount_out, token)}, "
+            f"but {short_amount(loss.fair, token)} at the prices before the first of them: this "
+            "trade is large for its pools. "
             f"You would lose {format_loss(loss.basis_points)} to price impact"
         )
 
@@ -120,7 +126,7 @@ def find_chained_loss(
         return leads_to_limit or _is_in_gaining_cycle(node, nodes, given)
 
     uncovered = [node for node in nodes if not is_covered(node)]
-    losses = _iter_chained_losses(uncovered, paid, given)
+    losses = _sum_equal_trades(_iter_chained_losses(uncovered, paid, given))
     worst = max(losses, key=lambda each: each[1].basis_points, default=None)
     if worst is None or not is_loss_too_high(worst[1].basis_points, slippage):
         return None
@@ -187,6 +193,27 @@ def _iter_chained_losses(
         for token in node.outputs if factor > 1 else ():
             lost_units[token] = lost_units.get(token, 0) + node.gets[token] * (factor - 1)
             steps_by_token[token] = steps_by_token.get(token, set()) | steps
+
+
+def _sum_equal_trades(
+    losses: Iterable[tuple[_Node, TradeLoss, set[int]]],
+) -> Iterable[tuple[_Node, TradeLoss, set[int]]]:
+    """Join the losses of trades that pay the same token for the same token in the same pools."""
+    sums: dict[object, tuple[_Node, TradeLoss, set[int]]] = {}
+    for node, loss, steps in losses:
+        key = (node.trade.pools, loss.tokens) if node.trade.pools else node
+        if key not in sums:
+            sums[key] = node, loss, steps
+            continue
+        _, earlier, earlier_steps = sums[key]
+        joined = replace(
+            earlier,
+            amount_in=earlier.amount_in + loss.amount_in,
+            amount_out=earlier.amount_out + loss.amount_out,
+            fair=earlier.fair + loss.fair,
+        )
+        sums[key] = node, joined, earlier_steps | steps
+    return sums.values()
 
 
 def _sort_by_flow(nodes: Sequence[_Node]) -> Iterator[_Node]:

@@ -5,7 +5,7 @@ A stranger may choose the payee: in a signed message, or as an owner in a coin t
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from grail.bitcoin.script import is_payable
@@ -36,6 +36,7 @@ class AppPayment(NamedTuple):
     - `is_acting`: whether the payee has an action in the same call.
     - `can_receive`: whether its rules allow any payment to it.
     - `is_collected`: whether one of its actions collects this token. False is certain.
+    - `is_adapter`: whether the payee passes a trade of this call on.
     """
 
     app_name: str
@@ -45,6 +46,7 @@ class AppPayment(NamedTuple):
     is_acting: bool
     can_receive: bool
     is_collected: bool
+    is_adapter: bool = False
 
 
 def check_app_payments(
@@ -68,11 +70,21 @@ def check_app_payments(
                 hint="to keep the amount in the app, write to=self, not a field that holds self",
             )
     for payment in payments:
-        if payment.units > 0 and not payment.is_collected:
+        if payment.units > 0 and not payment.is_collected and not payment.is_adapter:
             is_argument = payment.owner in list_arguments()
             is_user_chosen = is_argument and payment.owner not in collect_numbers(list_stored())
             amount_text = amount(payment.units, payment.token)
             report_lost_payment(label, payment.app_name, amount_text, is_user_chosen=is_user_chosen)
+
+
+def iter_adapter_risks(label: str, payments: Iterable[AppPayment]) -> Iterator[Warning]:
+    """Yield a risk for each payment to an adapter. It was meant for the trader, who is the user."""
+    for payment in payments:
+        if payment.is_adapter and payment.units > 0:
+            yield AppWarning(
+                f"{label} would lose {amount(payment.units, payment.token)}: the exchange pays "
+                f"that `to=` its adapter {payment.app_name}, where it stays for ever"
+            )
 
 
 def make_no_owner_error(app_name: str) -> InvalidInput:

@@ -11,6 +11,7 @@ from grail.contract.compiled.description import Description
 from grail.contract.compiled.private_calls import CallerPrivacy
 from grail.contract.datatypes.abi.scalars import SEAL
 from grail.contract.datatypes.abi.types import Leaf
+from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract
 
 _ADDRESS_LEAK = (
@@ -79,16 +80,35 @@ def iter_secret_leaks(
 
 def iter_caller_leaks(label: str, call: PrivateCall) -> Iterator[PrivacyWarning]:
     """Yield a risk if a private call spends a user's coin, or pays an address that is in use."""
-    if call.pays_in and not (call.caller.has_private_path or call.reads_hash_key):
-        return  # a deposit, which has no earlier call to hide
+    if _is_deposit(call):
+        return
     if call.spends_coin:
         leak = _SHARED_TRANSACTION_LEAK if call.shares_transaction else _format_coin_leak(call)
     elif call.pays_used_address():
         leak = _ADDRESS_LEAK
     else:
         return
-    if call.reads_hash_key or not call.accepts_other_secrets():
+    if _proves_secret(call):
         yield PrivacyWarning(f"{label} is a private call, but it {leak}")
+
+
+def check_step_is_not_private(label: str, call: PrivateCall | None) -> None:
+    """Raise `InvalidInput` for a private call among steps that need stages."""
+    if call is not None and not _is_deposit(call) and _proves_secret(call):
+        raise InvalidInput(
+            f"{label} is a private call, but an app has a second action in this transaction. "
+            "Everybody could link the call to the other steps, and to a coin of this wallet",
+            hint=f"send {label} in a separate transaction",
+        ).with_code("privacy_leak")
+
+
+def _is_deposit(call: PrivateCall) -> bool:
+    """A deposit has no earlier call to hide."""
+    return call.pays_in and not (call.caller.has_private_path or call.reads_hash_key)
+
+
+def _proves_secret(call: PrivateCall) -> bool:
+    return call.reads_hash_key or not call.accepts_other_secrets()
 
 
 def _format_coin_leak(call: PrivateCall) -> str:

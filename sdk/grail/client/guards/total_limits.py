@@ -40,6 +40,7 @@ from grail.display import amount
 from grail.display.amounts import replace_hint, short_amount
 from grail.draft.fee_limit import FeeLimit
 from grail.errors import Refused
+from grail.protocol.charms.app import Contract
 from grail.user_input.quantities import SLIPPAGE
 from grail.wallet.names import Labels
 
@@ -69,9 +70,13 @@ def sum_quotes(steps: Sequence[tuple[str, Quoted]]) -> Quoted:
     """The result of all steps. The sender's part is their sum; all else is named with its app."""
     own = Counter[tuple[str, str]]()
     others = Counter[tuple[str, str]]()
+    taken = Counter[tuple[str, str]]()
     fields: dict[tuple[str, str], Value] = {}
     written: dict[str, Written] = {}
-    for app, quoted in steps:
+    seen_apps = set[str]()
+    for number, (app_name, quoted) in enumerate(steps, 1):
+        app = f"{app_name} in step {number}" if app_name in seen_apps else app_name
+        seen_apps.add(app_name)
         written |= {f"{name} of {app}": write for name, write in quoted.written.items()}
         for (coin, token), units in quoted.own.items():
             holder = SENDER if coin == SENDER else f"{coin} of {app}"
@@ -80,7 +85,7 @@ def sum_quotes(steps: Sequence[tuple[str, Quoted]]) -> Quoted:
             others[f"{payee} at {app}", token] += units
         for (coin, name), value in quoted.fields.items():
             fields[f"{coin} of {app}", name] = value
-    taken = {key: units for _, quoted in steps for key, units in quoted.taken.items()}
+        taken.update(quoted.taken)
     closing_steps = enumerate(steps) if all(quoted.closed for _, quoted in steps) else ()
     closed = {
         (f"{index} {coin}", key): n
@@ -158,9 +163,17 @@ class TotalLimits:
         return replace(self, trades=(*self.trades, trade))
 
     def check_call(
-        self, step: int, gets: Mapping[str, int], measure_loss: Callable[[], CallLoss]
+        self,
+        step: int,
+        app: Contract,
+        gets: Mapping[str, int],
+        measure_loss: Callable[[], CallLoss],
+        measure_from_start: Callable[[], CallLoss] | None = None,
     ) -> Self:
-        """Raise or warn as `wallet.use` does, unless later steps may lead to a minimum."""
+        """Raise or warn as `wallet.use` does, unless later steps may lead to a minimum.
+
+        If earlier steps have changed the app, `measure_from_start` uses its price before the block.
+        """
         paid_tokens = [name for name, units in gets.items() if units < 0 and name != "sats"]
         if len(paid_tokens) < 2:
             is_accepted = is_step_limited(gets, self.at_least)
@@ -180,7 +193,10 @@ class TotalLimits:
         if not self.has_minimum and call.format_warning(slippage):
             call.check(slippage, _LARGE_STEP_HINT)
             return self
-        trade = BlockTrade(range(step, step + 1), call.loss, can_reject=call.can_reject)
+        loss = call.loss
+        if measure_from_start and isinstance(total_loss := measure_from_start().loss, TradeLoss):
+            loss = total_loss
+        trade = BlockTrade(range(step, step + 1), loss, can_reject=call.can_reject, pools=(app,))
         return self.add_trade(trade)
 
     def _find_chained_loss(self, gains: Sequence[Gain], *, can_reject: bool) -> ChainedLoss | None:

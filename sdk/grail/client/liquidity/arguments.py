@@ -205,13 +205,15 @@ def _make_narrow_range_error(
     """Return the error for an empty range. Its hint has the valid range between `bounds`."""
     low, high = direction.convert_range(provider.to_rates(bounds))
     hint = "widen the range"
+    example = ""
     if 0 < low < high < math.inf:
         ends = (format_significant(end).replace(",", "_") for end in (low, high))
         hint += ", as in " + " to ".join(f'"{end} {direction.unit}"' for end in ends)
+        example = direction.format_range(provider.to_rates(bounds), is_typable=True)
     return InvalidInput(
         f"{provider.market.name} rounds both ends of {as_given(prices)} to the same price",
         hint=hint,
-    ).with_code("range_too_narrow", low=low, high=high, price_unit=direction.unit)
+    ).with_code("range_too_narrow", low=low, high=high, price_unit=direction.unit, example=example)
 
 
 def choose_stake(provider: Provider, position: Any) -> Stake:

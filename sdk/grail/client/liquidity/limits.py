@@ -155,9 +155,10 @@ def check_not_shrunk(
     quoted, paid = ([-units for units in terms.gets] for terms in (shown, now))
     part = compute_kept(shown.price, quoted, paid)
     if 1 - part > max(MAX_SHRINKAGE, Fraction(slippage, PER_WHOLE)):
+        percent = math.floor(1_000 * part) / 10  # rounded up, it could equal the limit
         message = (
-            f"not sent: {provider.market.name} has changed: it would take only {part:.0%} of your "
-            f"deposit's worth, {provider.format_pair(paid)} of {provider.format_pair(quoted)}"
+            f"not sent: {provider.market.name} has changed: it would take only {percent:g} % of "
+            f"your deposit's worth, {provider.format_pair(paid)} of {provider.format_pair(quoted)}"
         )
         raise stale(message, now.size, shown.size, NEW_QUOTE_HINT).with_code(
             "deposit_shrunk",

@@ -63,12 +63,23 @@ class PriceDirection:
 
     def format_range(self, rates: Range, *, is_typable: bool = False) -> str:
         """Convert a range, and format it with its unit."""
-        low, high = self.convert_range(rates)
-        format_number = format_typable if is_typable else format_significant
-        if high == math.inf:
-            return f"above {format_number(low)} {self.unit}" if low else "full range"
-        start = f"{format_number(low)} to" if low else "below"
-        return f"{start} {format_number(high)} {self.unit}"
+        return format_price_range(self.convert_range(rates), self.unit, is_typable=is_typable)
+
+
+def format_price_range(prices: Range, unit: str, *, is_typable: bool = False) -> str:
+    """Format a range of prices with their unit."""
+    low, high = prices
+    format_number = format_typable if is_typable else format_significant
+    if high == math.inf:
+        return f"above {format_number(low)} {unit}" if low else "full range"
+    start = f"{format_number(low)} to" if low else "below"
+    return f"{start} {format_number(high)} {unit}"
+
+
+def invert_range(prices: Range) -> Range:
+    """Return a range of prices in the other direction."""
+    low, high = prices
+    return 1 / high, 1 / low if low else math.inf
 
 
 def format_significant(number: float, digits: int = 7) -> str:

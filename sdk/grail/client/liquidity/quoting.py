@@ -6,9 +6,10 @@ buy, and never on what the pool writes to its maps: any trade changes that.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from msgspec import structs
@@ -40,7 +41,8 @@ from grail.client.liquidity.terms import (
     Request,
     limit_payments,
 )
-from grail.errors import InsufficientFunds, InvalidInput, Refused, Unsatisfied
+from grail.client.max_amount.remainders import make_empty_error
+from grail.errors import GrailError, InsufficientFunds, InvalidInput, Refused, Unsatisfied
 from grail.user_input.basis_points import PER_WHOLE, is_percentage
 from grail.user_input.quantities import SLIPPAGE
 
@@ -77,25 +79,52 @@ def describe_position(provider: Provider, stake: Stake) -> Steps[LiquidityPositi
 def quote_request(provider: Provider, request: Request) -> Steps[LiquidityQuote]:
     """Quote a user's words for display. Raises `InvalidInput`, `Unsatisfied` and `Refused`.
 
-    A loss that `plan_request` would reject becomes the quote's `loss_warning`.
+    What `plan_request` would reject by default becomes the quote's `loss_warning`.
     """
-    if request.what == ADD:
-        quote, deposit, typed = yield from _quote_typed_deposit(provider, request)
-        guards.check_exit(provider, quote)
-        terms = structs.replace(quote.terms, caps=limit_payments(quote.terms, SLIPPAGE))
-        quote = replace(quote, terms=terms)
-    else:
+    if request.what != ADD:
         quote, loss = yield from _quote_typed_removal(provider, request)
-    try:
-        if request.what == ADD:
-            yield from guards.check_price_has_held(provider, quote, deposit, typed)
-            guards.check_own_loss(provider, quote)
-        else:
+        try:
             guards.check_removal_loss(provider, quote, loss)
-    except Refused as error:
-        warning = error.details.get("problem", error.detail)
-        return replace(quote, warning=warning, loss_warning=warning)
-    return quote
+        except Refused as error:
+            return _add_loss_warning(quote, [error])
+        return quote
+    quote, deposit, typed = yield from _quote_typed_deposit(provider, request)
+    guards.check_exit(provider, quote)
+    errors = list[GrailError]()
+    for guard in _list_deposit_guards(provider, quote, deposit, typed):
+        try:
+            yield from guard() or ()
+        except (InvalidInput, Refused) as error:
+            errors.append(error)
+    terms = structs.replace(quote.terms, caps=limit_payments(quote.terms, SLIPPAGE))
+    quote = replace(quote, terms=terms)
+    return _add_loss_warning(quote, errors) if errors else quote
+
+
+def _list_deposit_guards(
+    provider: Provider, quote: LiquidityQuote, deposit: Deposit, typed: Caps, accepted_loss: int = 0
+) -> list[Callable[[], Steps[None] | None]]:
+    """Return the checks that reject a deposit, but that only warn in its quote."""
+    checks: list[Callable[[], Steps[None] | None]] = [
+        partial(guards.check_amounts, provider, quote, typed),
+        partial(guards.check_price_has_held, provider, quote, deposit, typed),
+        partial(guards.check_own_loss, provider, quote, accepted_loss),
+    ]
+    # A user who accepts a high price impact knows that the pool is too thin for the deposit.
+    if not is_loss_too_high(guards.to_basis_points(quote.price_impact or 0)):
+        checks.append(partial(guards.check_price_is_confirmed, provider, quote, deposit, typed))
+    return checks
+
+
+def _add_loss_warning(quote: LiquidityQuote, errors: Sequence[GrailError]) -> LiquidityQuote:
+    """Sending a quote accepts all its rejections, so it states the one with the largest loss."""
+    error = max(errors, key=lambda error: int(error.details.get("loss_bps", 0)))
+    warning = error.details.get("problem", str(error))
+    loss = int(error.details["loss_bps"]) if "loss_bps" in error.details else None
+    if any(each.error_code == "unconfirmed_price" for each in errors):
+        warning += ". If the pool's price is false, traders can take most of the deposit"
+        loss = None
+    return replace(quote, warning=warning, loss_warning=warning, loss_bps=loss)
 
 
 def plan_request(provider: Provider, request: Request, limits: Limits) -> Steps[LiquidityQuote]:
@@ -113,14 +142,10 @@ def plan_request(provider: Provider, request: Request, limits: Limits) -> Steps[
     if limits.states_price(provider, request) and quote.returns is not None:
         return quote
     guards.check_exit(provider, quote)
-    guards.check_amounts(provider, quote, typed)
-    yield from guards.check_price_has_held(provider, quote, deposit, typed)
     # A minimum of shares does not limit the loss of an amount that follows.
     accepted_loss = (limits.slippage or 0) if None in typed else limits.accepted_loss
-    guards.check_own_loss(provider, quote, accepted_loss)
-    # A user who accepts a high price impact knows that the pool is too thin for the deposit.
-    if not is_loss_too_high(guards.to_basis_points(quote.price_impact or 0)):
-        yield from guards.check_price_is_confirmed(provider, quote, deposit, typed)
+    for guard in _list_deposit_guards(provider, quote, deposit, typed, accepted_loss):
+        yield from guard() or ()
     return quote
 
 
@@ -226,7 +251,13 @@ def _quote_typed_deposit(
         terms = structs.replace(terms, position=stake.id, bounds=stake.bounds)
     else:
         raise InvalidInput("got position= and prices=, expected one of them", hint="omit one")
-    quote, deposit = yield from _quote_deposit(provider, terms, caps, direction)
+    try:
+        quote, deposit = yield from _quote_deposit(provider, terms, caps, direction)
+    except Unsatisfied:
+        for side in (0, 1):
+            if caps[side] == 0 and typed[side] is None:  # the pool needs what "max" did not find
+                raise make_empty_error(provider.market.denomination(side)) from None
+        raise
     return quote, deposit, typed
 
 

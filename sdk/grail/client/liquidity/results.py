@@ -209,6 +209,7 @@ class LiquidityQuote(_InPool):
       the pool's price. None if the deposit has the pool's mix, and so does not move the price.
     - `warning`: says so if the call loses over 1 %, or leaving is locked.
     - `loss_warning`: states a loss for which the call would be rejected without this quote.
+    - `loss_bps`: that loss in basis points. None if it is unknown, as at an unconfirmed price.
     - `action`, `arguments`: the pool's own call. The wallet computes it again when it sends.
     - `terms`: what the call is held to.
     """
@@ -222,6 +223,7 @@ class LiquidityQuote(_InPool):
     _is_on_fork: bool
     price_impact: float | None = None
     loss_warning: str = ""
+    loss_bps: int | None = None
 
     @property
     def max_in(self) -> dict[str, int] | None:

@@ -35,7 +35,14 @@ NOT_TAKEN = "that the swap does not take"
 
 _BALANCE_HINT = advice(
     "check wallet.balance(): nothing was paid",
-    web="check the wallet's balance: nothing was paid",
+    web="get some first, such as by a swap or a deposit: nothing was paid",
+)
+
+RESERVED = "in coins of other unfinished calls"
+
+RESERVED_HINT = advice(
+    "finish those calls with wallet.retry(), or cancel them with wallet.give_up()",
+    web="wait for those calls, or retry or cancel them under Pending calls",
 )
 
 

@@ -69,6 +69,7 @@ class Moment:
     shares: Mapping[int, int] = field(default_factory=dict)
     txid: Txid | None = None
     action_block: int = 0
+    stage: int = 0
     visible: Any = field(default=None, init=False, repr=False)
     """The runner's cache of the state after `before`."""
 

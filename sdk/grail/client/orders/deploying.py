@@ -24,7 +24,7 @@ _INTERFACE_REASON = "it uses an app behind an interface, which an action with or
 
 def build_desk(exchange_class: type, market: Quotes) -> PooledApp:
     """Return the argument of `wallet.deploy`. `market` is the exchange for `TRIAL_SENDER`."""
-    for run in _iter_trial_runs(market):
+    for run in iter_trial_runs(market):
         if run.is_costly:
             raise InvalidInput(
                 f"{market.name} cannot have an order desk: a trade also costs sats or a third "
@@ -49,7 +49,7 @@ def build_desk(exchange_class: type, market: Quotes) -> PooledApp:
     return make_desk_class(exchange_class)(**fields)
 
 
-def _iter_trial_runs(market: Quotes) -> Iterator[Run]:
+def iter_trial_runs(market: Quotes) -> Iterator[Run]:
     """Yield an accepted trade in each direction, if any. An exchange may limit a trade's size."""
     for side, reserve in enumerate(market.reserves):
         units = max(reserve >> 4, COARSE_UNITS)

@@ -6,6 +6,7 @@ import math
 import warnings
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
+from decimal import ROUND_CEILING, ROUND_FLOOR, Context
 from fractions import Fraction
 from typing import Any, Literal, NamedTuple
 
@@ -26,6 +27,11 @@ STATES_BY_ACTION: dict[str, State] = {"fill": "filled", "refund": "refunded", "c
 MIN_TIP = 500
 """The fewest sats for which a keeper works by default."""
 
+MIN_ROUNDED_UNITS = 100
+"""With a smaller minimum, one unit changes an order's price by over 1 %, so it is shown exactly."""
+
+MAX_PRICE_DIGITS = 12
+
 
 class Direction(NamedTuple):
     """What an order sells and buys. `side` is the index of `token` in the exchange's pair."""
@@ -43,14 +49,38 @@ class Direction(NamedTuple):
 
     def format_price(self, amount_in: int, amount_out: int, *, is_inverted: bool = False) -> str:
         """Format a trade's price in the pair's second token, or if `is_inverted` in its first."""
+        price, unit = self._compute_price(amount_in, amount_out, is_inverted=is_inverted)
+        return "any" if price is None else f"{format_decimal_figure(price)} {unit}"
+
+    def format_limit_price(self, amount_in: int, least: int, *, is_inverted: bool = False) -> str:
+        """Format the roundest price that gives this minimum, since that is what a user has typed.
+
+        An order stores only its minimum, which is rounded up to a whole unit.
+        """
+        exact, unit = self._compute_price(amount_in, least, is_inverted=is_inverted)
+        if exact is None or least < MIN_ROUNDED_UNITS:
+            return self.format_price(amount_in, least, is_inverted=is_inverted)
+        looser, _ = self._compute_price(amount_in, least - 1, is_inverted=is_inverted)
+        assert looser is not None
+        rounding = ROUND_CEILING if looser > exact else ROUND_FLOOR
+        for digits in range(1, MAX_PRICE_DIGITS):
+            context = Context(prec=digits, rounding=rounding)
+            price = Fraction(context.divide(exact.numerator, exact.denominator))
+            if abs(price - exact) < abs(looser - exact):
+                return f"{format_decimal_figure(price)} {unit}"
+        return f"{format_decimal_figure(exact)} {unit}"
+
+    def _compute_price(
+        self, amount_in: int, amount_out: int, *, is_inverted: bool
+    ) -> tuple[Fraction | None, str]:
         legs = (self.sold, amount_in), (self.bought, amount_out)
         base_leg = self.side ^ is_inverted
         (base, base_units), (quote, quote_units) = legs[base_leg], legs[1 - base_leg]
-        if not base_units:
-            return "any"
         scale = PriceScale.from_pair(base, quote)
+        if not base_units:
+            return None, scale.symbol
         price = Fraction(quote_units * scale.base.scale, base_units * scale.quote.scale)
-        return f"{format_decimal_figure(price)} {scale.symbol}"
+        return price, scale.symbol
 
 
 class _StatusFields(NamedTuple):
@@ -182,6 +212,14 @@ class PlacedOrder(Renderable):
             return ""
         is_inverted = self.is_price_inverted
         return self.direction.format_price(self.amount_in, amount_out, is_inverted=is_inverted)
+
+    def format_limit_price(self) -> str:
+        """Format the order's limit as its owner has probably typed it."""
+        is_inverted = self.is_price_inverted
+        price = self.direction.format_limit_price(
+            self.amount_in, self.least, is_inverted=is_inverted
+        )
+        return price if self.least else "any"
 
     def as_dict(self) -> dict[str, Any]:
         """Plain values, ready for JSON."""

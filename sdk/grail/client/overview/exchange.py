@@ -45,7 +45,12 @@ class ExchangeSummary:
     @property
     def tickers(self) -> list[str]:
         """The names of its tokens in a heading such as BTC / USD."""
-        return ["BTC" if unit.label == "BTC" else abbreviate_id(unit.name) for unit in self.units]
+        return [*map(format_ticker, self.units)]
+
+
+def format_ticker(unit: Unit) -> str:
+    """Return a token's name as it stands in a heading such as BTC / USD."""
+    return "BTC" if unit.label == "BTC" else abbreviate_id(unit.name)
 
 
 def summarize_market(
@@ -115,7 +120,7 @@ def list_exchange_figures(exchange: ExchangeSummary, points: Sequence[ChartPoint
     base, quote = exchange.units[:2]
     label = f"Price of 1\N{NO-BREAK SPACE}{format_singular(base)}"
     if (price := exchange.price) is None:
-        return [Figure(label, "None", "It accepts no swaps now."), *exchange.figures]
+        return [Figure(label, "No price", "It accepts no swaps now."), *exchange.figures]
     trend = ""
     has_history = len(points) > 1 or any(past != price for _, past in points)
     if has_history and (height := points[0][0]) is not None:

@@ -48,6 +48,11 @@ MAX_ROWS = 200
 ROWS_AT_EACH_END = 10
 """Number of the oldest and of the newest actions that a longer history shows."""
 
+_OTHER_STAGE_LABEL = "tx stage"
+
+type ActionKey = tuple[Txid, int]
+"""What identifies an action of one app on a chain: its txid and its stage."""
+
 
 @dataclass(frozen=True, repr=False)
 class AppEvent(Published, Renderable):
@@ -57,6 +62,7 @@ class AppEvent(Published, Renderable):
     `tx.sender`, or else the one owner whose coins paid for it. It is None if there is no such
     owner. `state` lacks the app's maps: `wrote` has the changes to them. `gets` is what the sender
     received from the app, in units by token; negative for what the sender paid, without the fee.
+    `stage` counts from 0. It tells apart the actions of one app in one transaction.
     """
 
     height: int | None
@@ -65,6 +71,7 @@ class AppEvent(Published, Renderable):
     state: CoinView
     sender: str | None = None
     gets: Gets = field(default_factory=Gets, kw_only=True)
+    stage: int = field(default=0, kw_only=True)
 
     def as_dict(self) -> dict[str, Any]:
         """Plain values, including each field of the main UTXO and each token that it held."""
@@ -76,7 +83,12 @@ class AppEvent(Published, Renderable):
         )
 
     def _transaction_as_dict(self) -> dict[str, Any]:
-        return {"txid": str(self.txid)}
+        return {"txid": str(self.txid), self._stage_label: self.stage}
+
+    @property
+    def _stage_label(self) -> str:
+        """An app's own field `stage` keeps its name."""
+        return _OTHER_STAGE_LABEL if "stage" in self.state.fields else "stage"
 
     def _title(self) -> str:
         return f"{self.action} of {self.state.what}\n{_format_actions_note([self])}".rstrip()
@@ -87,6 +99,8 @@ class AppEvent(Published, Renderable):
             for name, value in self.as_dict().items()
             if name not in self._journal_as_dict()
         }
+        if not self.stage:
+            values.pop(self._stage_label, None)
         for name, value in get_displayed_fields(self.state).items():
             label = f"field {name}" if f"field {name}" in values else name
             values[label] = format_field_value(value)
@@ -358,6 +372,8 @@ def flatten_events(events: Sequence[Event]) -> dict[str, Any]:
 
 def _is_field_column(column: str, all_columns: Container[str]) -> bool:
     """Whether a column has a field of the state, or a part of one such as `curve.price`."""
+    if column == "stage" and "txid" in all_columns:
+        return _OTHER_STAGE_LABEL in all_columns
     root = column.partition(".")[0].partition("[")[0]
     is_event_value = root != column and f"emits {root}" in all_columns
     return root != "height" and root.removeprefix("field ").isidentifier() and not is_event_value

@@ -42,9 +42,11 @@ class Reserves(Table):
         }
 
     def _title(self) -> str:
+        shortfall = self.supply - self.vault
+        missing = f": {amount(shortfall)} are missing" if shortfall > 0 else ""
         return (
             f"{amount(self.supply, 'zkBTC')} in circulation, backed by {amount(self.vault)} "
-            "in the vault"
+            f"in the vault{missing}"
         )
 
     def _head(self) -> Sequence[str]:

@@ -7,6 +7,7 @@ the block's slippage limits: after a move, that sum is only a small and erratic 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
@@ -14,13 +15,19 @@ from msgspec import structs
 
 from grail.client.guards.total_limits import TotalLimits
 from grail.client.liquidity import guards
-from grail.client.liquidity.arguments import StepAmount, check_amount_types, split_quote
+from grail.client.liquidity.arguments import (
+    StepAmount,
+    check_amount_types,
+    choose_stake,
+    read_part,
+    split_quote,
+)
 from grail.client.liquidity.limits import Limits
-from grail.client.liquidity.provider import Provider
+from grail.client.liquidity.provider import Provider, ReferencePrice
 from grail.client.liquidity.quoting import plan_without_guards, requote
 from grail.client.liquidity.results import LiquidityQuote
 from grail.client.liquidity.steps import Steps, run_now
-from grail.client.liquidity.terms import ADD, REMOVE, Request
+from grail.client.liquidity.terms import ADD, REMOVE, LiquidityTerms, Request
 from grail.client.together.checks import reject_options_of_the_whole
 from grail.client.together.linked import (
     Formula,
@@ -30,12 +37,31 @@ from grail.client.together.linked import (
     get_formula,
     list_tokens,
 )
-from grail.errors import InvalidInput, Refused, WrongArguments
+from grail.errors import InsufficientFunds, InvalidInput, Refused, WrongArguments
+from grail.user_input.basis_points import is_percentage
 from grail.user_input.quantities import is_max_word
 from grail.wallet.names import Labels
 
 PlanRequest = Callable[[Request, Limits], Steps[LiquidityQuote]]
 """Plans a user's words with all guards of a network."""
+
+
+def add_earlier_steps(provider: Provider, read_at_start: Callable[[], Provider]) -> Provider:
+    """Return a provider after a block's earlier steps, whose own move of the price is no risk.
+
+    `read_at_start` returns the provider before the block.
+    """
+
+    def find_reference_price() -> ReferencePrice | None:
+        at_start = read_at_start()
+        reference = at_start.find_reference_price()
+        if reference is None or not (at_start.price and provider.price):
+            return reference
+        # The steps may have undone what others did, or may have moved the price further.
+        low, high = sorted((reference.rate, reference.rate * provider.price / at_start.price))
+        return reference._replace(rate=min(max(provider.price, low), high))
+
+    return replace(provider, find_reference_price=find_reference_price)
 
 
 class LiquidityStep:
@@ -60,12 +86,14 @@ class LiquidityStep:
         self._labels = labels
         self._limits = Limits(min_out, total_limits.slippage if total_limits.both else None)
         self._formulas = [get_formula(amount, block) for amount in request.amounts]
+        self._position_formula = get_formula(request.position, block)
         self._request = replace(request, amounts=self._read_amounts(request))
         written = (
             amount if formula is None else formula
             for amount, formula in zip(request.amounts, self._formulas, strict=True)
         )
-        words = (self._shown or replace(request, amounts=tuple(written))).words
+        position = self._position_formula or request.position
+        words = (self._shown or replace(request, amounts=tuple(written), position=position)).words
         self.words = [request.what, *words]
         """What identifies the step in a repeat, which would find other numbers."""
         self._first: LiquidityQuote | None = None
@@ -74,8 +102,7 @@ class LiquidityStep:
     def _read_amounts(self, request: Request) -> tuple[Any, ...]:
         if request.what == REMOVE:
             [part] = request.amounts
-            if self._formulas != [None]:  # a pool has one step, so no other step gives its shares
-                self._formulas = [None]
+            if self._formulas != [None]:
                 return (int(part),)
             return ("100%" if is_max_word(part) else part,)
         if any(map(is_max_word, request.amounts)):
@@ -140,20 +167,35 @@ class LiquidityStep:
     # ---- later builds
 
     def read_linked_amounts(self, read_output: Callable[[Source], int]) -> list[int]:
-        """Return the current value of each amount that follows earlier steps."""
+        """Return the current value of each amount that follows earlier steps, then the position."""
+        formulas = [formula for _, formula in self._iter_links()]
+        if self._position_formula is not None:
+            formulas.append(self._position_formula)
         try:
-            return [evaluate_formula(formula, read_output) for _, formula in self._iter_links()]
+            return [evaluate_formula(formula, read_output) for formula in formulas]
         except ZeroDivisionError:  # `requote` then reports that the deposit no longer fits
-            return [0 for _ in self._iter_links()]
+            return [0] * len(formulas)
 
     def _iter_links(self) -> Iterator[tuple[int, Formula]]:
         formulas = enumerate(self._formulas)
         return ((index, formula) for index, formula in formulas if formula is not None)
 
-    def resize(self, provider: Provider, linked_amounts: Sequence[int]) -> LiquidityQuote:
-        """Return the call for the pool's current state. Raises `LimitMissed`."""
+    def resize(
+        self, provider: Provider, linked_amounts: Sequence[int], *, sees_earlier: bool
+    ) -> LiquidityQuote:
+        """Return the call for the pool's current state. Raises `LimitMissed`.
+
+        `sees_earlier` says that this state is that after the block's earlier steps.
+        """
         assert self._first is not None
         terms = self._shown or self._first.terms
+        if self._position_formula is not None:
+            *linked_amounts, position = linked_amounts
+            terms = structs.replace(terms, position=position)
+        elif self._request.position is None and self._shown is None and sees_earlier:
+            terms = _follow_only_position(provider, terms)
+        if terms.what == REMOVE and self._shown is None and sees_earlier:
+            terms = self._resize_removal(provider, terms, linked_amounts)
         if terms.what == ADD:
             caps = list(terms.caps)
             for (index, _), units in zip(self._iter_links(), linked_amounts, strict=True):
@@ -162,6 +204,25 @@ class LiquidityStep:
             terms = structs.replace(terms, caps=tuple(caps))
         request = None if self._shown else self._request
         return run_now(requote(provider, terms, self._limits, request))
+
+    def _resize_removal(
+        self, provider: Provider, terms: LiquidityTerms, linked_amounts: Sequence[int]
+    ) -> LiquidityTerms:
+        """Follow the shares that earlier steps give. The first quote still limits the payout."""
+        [part] = linked_amounts or self._request.amounts
+        if linked_amounts or is_percentage(part):
+            with suppress(InvalidInput, InsufficientFunds):  # `requote` reports these
+                size = read_part(provider, choose_stake(provider, terms.position), part)
+                return structs.replace(terms, size=size)
+        return terms
+
+
+def _follow_only_position(provider: Provider, terms: LiquidityTerms) -> LiquidityTerms:
+    """Return terms with the current id of the wallet's only range, which a step may have opened."""
+    match provider.list_stakes():
+        case [stake] if terms.position is not None:
+            return structs.replace(terms, position=stake.id)
+    return terms
 
 
 def _reject_options(options: Mapping[str, object]) -> None:

@@ -6,21 +6,21 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from grail.apps.pool.price_impact import ANY_LOSS, MAX_QUOTED_IMPACT
+from grail.apps.pool.price_impact import ANY_LOSS, MAX_QUOTED_IMPACT, TradeLoss
 from grail.client.async_app import Preview
 from grail.client.exchanges.market import Quotes, get_pair_sales
 from grail.client.exchanges.paths import build_hops, quote_path
 from grail.client.exchanges.swap_order import Order
 from grail.client.guards.chained_trades import BlockTrade, is_step_limited
 from grail.client.guards.total_limits import MinimumOutput, TotalLimits
-from grail.client.together.checks import reject_options_of_the_whole
+from grail.client.together.checks import check_path_fits_one_swap, reject_options_of_the_whole
 from grail.client.together.linked import Linked, Source, get_formula
 from grail.client.together.receipts import BY_APP, flow_told
 from grail.contract.compiled.description import Description
 from grail.contract.datatypes.abi.scalars import TOKEN
 from grail.display import Cell, Renderable
 from grail.display.amounts import replace_hint
-from grail.errors import InvalidInput, Refused, WrongArguments
+from grail.errors import GrailError, InvalidInput, Refused, WrongArguments
 from grail.wallet.named_values import Gets
 from grail.wallet.names import Labels
 
@@ -95,6 +95,7 @@ class SwapSteps:
     ) -> Iterator[tuple[str, dict[str, object]]]:
         """Yield each exchange's action and its arguments. Add each call's preview to `previews`."""
         order = self._order
+        check_path_fits_one_swap(markets)
         hops = build_hops(markets, order.give, order.gets)
         self._names = [self._labels.show(token) for token in (order.give, *(h.take for h in hops))]
         units = order.size
@@ -121,11 +122,17 @@ class SwapSteps:
             units = self.previews[-1].gets.get(output, 0)
 
     def check_quote(
-        self, markets: Sequence[Quotes], height: int, limits: TotalLimits, last_step: int
+        self,
+        markets: Sequence[Quotes],
+        height: int,
+        limits: TotalLimits,
+        last_step: int,
+        markets_at_start: Sequence[Quotes] | None = None,
     ) -> TotalLimits:
         """Raise and warn as `wallet.swap` does, unless later steps may lead to a minimum.
 
-        Returns the block's limits, which then check this swap with all other steps.
+        Returns the block's limits, which then check this swap with all other steps. If the swap
+        sees earlier steps, `markets_at_start` has its exchanges as they were before the block.
         """
         order = self._order
         quote = replace(order, accepted_loss=ANY_LOSS).quote(markets, height)
@@ -145,7 +152,22 @@ class SwapSteps:
         else:
             if quote.is_cycle or order.accepted_loss >= MAX_QUOTED_IMPACT:
                 return limits.add_trade(BlockTrade(steps))  # it gains, or its loss was shown
-        return limits.add_trade(BlockTrade(steps, quote.measure_loss()))
+        loss = quote.measure_loss()
+        if markets_at_start is not None:
+            loss = self._measure_from_start(markets_at_start, height) or loss
+        return limits.add_trade(BlockTrade(steps, loss, pools=tuple(order.pools)))
+
+    def _measure_from_start(self, markets: Sequence[Quotes], height: int) -> TradeLoss | None:
+        """Return what the steps lose against the prices of these markets, if those can quote."""
+        order = replace(self._order, accepted_loss=ANY_LOSS, bound=None, shown=None)
+        try:
+            loss = order.quote(markets, height).measure_loss()
+        except GrailError:  # an earlier step may have added the liquidity
+            return None
+        swap = self.summarize()
+        paid = int(swap.amount_in)
+        fair = loss.fair * paid // loss.amount_in
+        return replace(loss, amount_in=paid, amount_out=int(swap.amount_out), fair=fair)
 
     def add_limits(self, limits: TotalLimits, last_step: int) -> TotalLimits:
         """Add the swap's limits, for each build. Steps that seem a repeat get no `check_quote`."""

@@ -10,7 +10,7 @@ from types import MappingProxyType
 from typing import Any
 
 from grail.contract.app_class.method_cache import MethodCache
-from grail.contract.app_class.parameters import parameters
+from grail.contract.app_class.parameters import list_value_types, parameters
 from grail.contract.app_class.utxo_classes import (
     KEPT,
     PRIVATE_NAMES,
@@ -34,6 +34,7 @@ from grail.contract.datatypes.composites.packed import (
     is_structured_type,
     iter_nested_types,
 )
+from grail.contract.datatypes.declarations.app_values import offers_swaps
 from grail.contract.datatypes.declarations.list_parameters import (
     ListType,
 )
@@ -118,8 +119,8 @@ class Layout:
         )
         is_open = self.asks_any_token or not self.tokens
         has_callees = len(get_app_fields(app)) > len(get_own_tokens(app))
-        self.passes_tokens = is_open and identity.calls_other_apps(
-            self.code, has_callees=has_callees
+        self.passes_tokens = is_open and (
+            self.has_swaps or identity.calls_other_apps(self.code, has_callees=has_callees)
         )
         has_coins = any(Token in fields_of(coin_class).values() for coin_class in coins_in(app))
         self.any_token = self.passes_tokens or (is_open and has_coins)
@@ -129,6 +130,18 @@ class Layout:
     def main_kind(self) -> Kind:
         """The kind of the app's main UTXO."""
         return self.kinds[0]
+
+    @cached_property
+    def has_swaps(self) -> bool:
+        """Whether the app may use `tx.swap`. The name alone is common, and must change no id."""
+        return self.code.uses("swap") and any(
+            offers_swaps(getattr(hint, "OF", None)) for hint in list_value_types(self.app)
+        )
+
+    @property
+    def can_own(self) -> bool:
+        """Whether the app may call, deploy or collect, and so could use what it owns."""
+        return self.has_swaps or self.code.uses("call", "collect", "deploy")
 
     def add_journal(self, journal: Journal) -> None:
         """Add a journal's hidden fields to the main UTXO, which must have none yet."""

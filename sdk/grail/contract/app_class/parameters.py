@@ -13,12 +13,16 @@ from grail.contract.app_class.utxo_classes import (
     Guarded,
     Held,
     MainUtxo,
+    actions_of,
     attributes_of,
     coins_in,
     coins_of,
+    fields_of,
     find_app_field_for_coin,
     is_static,
     is_view_method,
+    maps_of,
+    view_methods_of,
 )
 from grail.contract.datatypes.abi.types import prefix_errors
 from grail.contract.datatypes.composites.packed import (
@@ -265,3 +269,15 @@ def _check_coin_parameter(label: str, hint: object, app: type[MainUtxo]) -> None
             f"{label} is a list of {coin}, but a method takes a fixed number of guarded coins",
             hint=f"write tuple[{coin}, {coin}] for two coins",
         )
+
+
+def list_value_types(app: type[MainUtxo]) -> list[Any]:
+    """Return the types of an app's parameters, of its coins' fields, and of its maps' entries."""
+    methods = (app.start, *actions_of(app).values(), *view_methods_of(app).values())
+    hints = [hint for method in methods for _, hint in parameters(method, app)]
+    hints += [part for hint in hints for part in getattr(hint, "parts", ())]
+    for coin_class in (app, *coins_in(app)):
+        hints += fields_of(coin_class).values()
+    for declared_map in maps_of(app).values():
+        hints += [*declared_map.keys, *declared_map.values]
+    return hints

@@ -14,6 +14,7 @@ from typing import Any, cast
 
 from grail.contract.app_class.interfaces.signatures import uses_app_values
 from grail.contract.app_class.layout import Layout
+from grail.contract.app_class.other_apps.third_apps import ThirdAppField, list_third_app_fields
 from grail.contract.app_class.utxo_classes import (
     MainUtxo,
     collect_app_code,
@@ -32,6 +33,7 @@ from grail.contract.audit.steps import (
     AuditState,
     OtherDeployment,
     OtherState,
+    ScriptedReply,
     StepInput,
     StepResult,
 )
@@ -79,6 +81,14 @@ def create_mutant_chain(original: AuditChain, codes: traced_code.CodeReplacement
     return chain
 
 
+def _choose_own_field(third: ThirdAppField) -> str:
+    return third.name if third.name in third.own_fields else third.own_fields[0]
+
+
+def _has_changed(old: AuditState, new: AuditState) -> bool:
+    return old.main_utxo is not new.main_utxo or old.waiting != new.waiting
+
+
 class ChainOfApps(AuditChain):
     """A chain with an app and the apps of its fields. Each of those has such a chain too."""
 
@@ -95,6 +105,10 @@ class ChainOfApps(AuditChain):
         self.plain.divisions.with_other_apps = compile_dependencies
         self._all_tokens = own, *self.tokens, 0
         self.shares = None if own is OWN_TOKEN else own
+        self.third_apps = {
+            (third.callee, third.name): _choose_own_field(third)
+            for third in list_third_app_fields(app)
+        }
         numbers = numbers or count(FIRST_FOREIGN_TOKEN)
         self.others = (
             original.others
@@ -121,7 +135,9 @@ class ChainOfApps(AuditChain):
             tokens = []
             for name in names:
                 token = None
-                if name not in get_app_fields(app):  # the token of a further app is never shared
+                if (field, name) in self.third_apps:
+                    token = own_tokens[self.third_apps[field, name]]
+                elif name not in get_app_fields(app):  # other apps are never shared
                     token = shared_tokens.get(name) or next(remaining, None)
                 tokens.append(token or NamedId(next(numbers), f"{field}.{name}"))
             if Layout(app).any_token:  # users bring it the tokens that this app can have
@@ -132,16 +148,18 @@ class ChainOfApps(AuditChain):
             chain.named[self.owner] = self.owner
         return chains
 
-    def build_context(self, state: AuditState) -> CallContext:
+    def build_context(
+        self, state: AuditState, replies: Sequence[ScriptedReply] = (), /
+    ) -> CallContext:
         """Return what the app finds beside its own coins."""
         apps = {}
         for field, (chain, other) in state.others.items():
             context = chain.build_context(other)
             assert context is not None
             apps[field] = ResolvedApp(chain.plain, other.main_utxo, other.maps, (0, 0), context)
-        unknown_apps = (
-            WorstCaseApps(self.tokens[-len(OTHER_TOKENS) :]) if self.layout.is_open else None
-        )
+        unknown_apps = None
+        if self.layout.is_open:
+            unknown_apps = WorstCaseApps(self.tokens[-len(OTHER_TOKENS) :], replies)
         return CallContext(self.token, self.owner, state.waiting, apps, unknown_apps)
 
     def build_initial_state(self, step: StepInput) -> AuditState:
@@ -153,10 +171,31 @@ class ChainOfApps(AuditChain):
             assert isinstance(first, OtherDeployment)
             others[field] = OtherState(first.chain, first.chain.execute(first.step, None).state)
         state.others = others
+        self._share_third_apps(state, others)
         return state
+
+    def _share_third_apps(self, state: AuditState, earlier: Mapping[str, OtherState]) -> None:
+        """Give all fields that name one third app its newest state. `earlier` is before a step."""
+        others = dict(state.others)
+        for (callee, name), own_field in self.third_apps.items():
+            old_third, third = (apps[callee].state.others[name] for apps in (earlier, others))
+            if _has_changed(old_third.state, third.state):
+                others[own_field] = third
+        for (callee, name), own_field in self.third_apps.items():
+            chain, callee_state = others[callee]
+            callee_state = callee_state.at(callee_state.height)
+            callee_state.others = {**callee_state.others, name: others[own_field]}
+            others[callee] = OtherState(chain, callee_state)
+        state.others = others
 
     def execute(self, step: StepInput, state: AuditState | None) -> StepResult:
         """Execute a step on the app, or on another one. Raises `Refusal`."""
+        result = self._execute_step(step, state)
+        if self.third_apps and state is not None:
+            self._share_third_apps(result.state, state.others)
+        return result
+
+    def _execute_step(self, step: StepInput, state: AuditState | None) -> StepResult:
         field, _, action = step.action.partition(".")
         if not action and isinstance(step, CallWithoutPayments) and state is not None:
             result = super().execute(step, replace(state, waiting={}))
@@ -190,6 +229,7 @@ class ChainOfApps(AuditChain):
         result = super()._settle_call(step, sender, state, tx)
         result.state.waiting = remove_collected_payments(state.waiting, tx.collected)
         result.sent = tx.payments(self.token)
+        result.interface_calls = tx.interface_calls
         for field, _, inner in (call for call in tx.called if call.field):
             chain, other = state.other(field)
             assert isinstance(chain, ChainOfApps)

@@ -29,7 +29,7 @@ from grail.errors import InvalidInput, TooLarge
 from grail.protocol.charms.bundle import MAX_ACTIONS
 
 _LIMITED_OPERATIONS = frozenset(
-    {"emit", "open", "close", "collect", "to", "hash", "sha256", "call", "deploy"}
+    {"emit", "open", "close", "collect", "to", "hash", "sha256", "call", "swap", "deploy"}
 )
 """The names in an app's source that may fill the journal, fork, or take megabytes."""
 

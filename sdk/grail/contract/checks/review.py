@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from grail.calls.user_warnings import PrivacyWarning
 from grail.contract.app_class.layout import Layout
@@ -39,8 +39,22 @@ def review_class(
         *map(_to_flaw, pitfalls.find_swapped_results(app, runs)),
         *find_unchecked_annotations(layout, runs),
         *find_certain_leaks(app, runs),
+        *_find_rounded_results(runs),
     ]
     return list(dict.fromkeys(flaws))
+
+
+def _find_rounded_results(runs: pitfalls.Runs) -> Iterator[Flaw]:
+    """A callee's circuit rounds its result down, but its caller's gets the unused quotient."""
+    for apps in (call.others for calls in runs.values() for call in calls if call.others):
+        for line, method in apps.rounded_results:
+            yield Flaw(
+                line,
+                f"this rounds up a quotient that {method} returns rounded down, so it may charge "
+                "one unit more than that result",
+                "convert the result, as in tx.pay_in(token, U64(result)); to charge more, let "
+                "the callee return ceil_div(a, b)",
+            )
 
 
 def _to_flaw(finding: pitfalls.Finding) -> Flaw:

@@ -85,7 +85,7 @@ def _may_subtract(node: ast.AST) -> bool:
     """Return whether a node may add the rule of a difference. A payment lowers a balance."""
     match node:
         case ast.Call(ast.Attribute(attr=name)):
-            return name in {"pay_out", "leave", "burn", "burn_share", "open", "call"}
+            return name in {"pay_out", "leave", "burn", "burn_share", "open", "call", "swap"}
     return split_difference(node) is not None
 
 

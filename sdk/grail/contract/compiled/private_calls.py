@@ -20,11 +20,13 @@ class CallerPrivacy(NamedTuple):
     - `avoids_coins`: it takes the fee out of the payout if it can, even if it has coins.
     - `is_private`: the call proves membership with a secret, so showing the caller is a leak.
     - `has_private_path`: it takes a note and private hashes, so it is not a mere deposit.
+    - `has_note`: it takes a note and ignores its sender, so it may be private in an unusual way.
     """
 
     avoids_coins: bool = False
     is_private: bool = False
     has_private_path: bool = False
+    has_note: bool = False
 
 
 def classify_call(
@@ -54,7 +56,9 @@ def classify_call(
         or proves_key
         or (has_path and any(each.private for each in app.methods.values()))
     )
-    return CallerPrivacy(avoids_coins, proves_key or has_path, has_note and has_private_hash)
+    return CallerPrivacy(
+        avoids_coins, proves_key or has_path, has_note and has_private_hash, has_note
+    )
 
 
 def classify_outcome(app: Description, method: Method, outcome: Outcome) -> CallerPrivacy:

@@ -29,7 +29,7 @@ _CLASSES_BY_PUBLIC_NAME = {
     "list": "Cells PlainCells PackedList",
     "tx": "Call PlainCall TracedCall CalleeRun",
     "coin": "Held PlainHeld",
-    "app": "MainUtxo PlainPool OtherApp AppId PlainAppId",
+    "app": "MainUtxo PlainPool OtherApp AppId ExchangeId PlainAppId",
 }
 _PUBLIC_NAMES = {
     internal: public
@@ -37,6 +37,11 @@ _PUBLIC_NAMES = {
     for internal in classes.split()
 }
 _CLASS_NAME_IN_ERROR = re.compile(r"(?<=')\w+(?=')|^\w+(?=\.\w+\()|(?<=iterable )\w+(?= object)")
+
+EXPORTED_TYPE_NAMES = frozenset(
+    {"U64", "U128", "I64", "Owner", "Token", "Hash", "Bytes32", "OracleKey", "PublicKey"}
+)
+"""The results of `type_name` that a program can write as a parameter's type, as `grail.NAME`."""
 
 _TYPE_PHRASES = {"U64": "a number", "bool": "a condition", "str": "a text", "list": "a list"}
 

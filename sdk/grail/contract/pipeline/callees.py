@@ -89,7 +89,9 @@ class CalleeSketches:
                 traced = class_strategies.retry_on_failure(self._trace)(app)
             finally:
                 size_check.reset(token)
-            self._sketches[app] = CompiledClass(traced.layout, _describe(traced), traced.others)
+            self._sketches[app] = CompiledClass(
+                traced.layout, describe_sketch(traced), traced.others
+            )
         return self._sketches[app]
 
     def _trace(self, app: type[MainUtxo]) -> TracedApp:
@@ -124,7 +126,7 @@ class CalleeSketches:
             yield app
 
 
-def _describe(traced: TracedApp) -> Description:
+def describe_sketch(traced: TracedApp) -> Description:
     """Return what a caller's trace reads of a description. Its bundle has no keys."""
     layout = traced.layout
     app = layout.app

@@ -134,6 +134,7 @@ class Emitted(Event):
     """An event, with the transaction that emitted it. `height` is null if unconfirmed."""
 
     txid: str
+    stage: int
     height: int | None
 
 
@@ -149,6 +150,7 @@ class Step(Struct):
     """An action in an app's history, and the state after it. `height` is null if unconfirmed."""
 
     txid: str
+    stage: int
     height: int | None
     action: str
     sender: str | None
@@ -366,7 +368,7 @@ def _look_up_entry(
 async def get_events(call: ApiCall, query: NewestEvents) -> list[Emitted]:
     """The newest events of an app's last thousand actions. The oldest event comes first."""
     events = [
-        Emitted(event.name, event.values, str(step.txid), step.height)
+        Emitted(event.name, event.values, str(step.txid), step.stage, step.height)
         for step in await history(await open_requested_app(call), MAX_HISTORY_ACTIONS)
         for event in to_api_events(step)
         if query.name in ("", event.name)
@@ -379,6 +381,7 @@ async def get_history(call: ApiCall, query: Newest) -> list[Step]:
     return [
         Step(
             str(step.txid),
+            step.stage,
             step.height,
             step.action,
             step.sender,

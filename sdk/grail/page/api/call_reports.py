@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Any
 
 from grail.calls.user_warnings import redirect_warnings
-from grail.page.api.outcomes import is_interrupted
+from grail.page.api.outcomes import is_interrupted, record_failure
 from grail.page.api.pending import Cancellation
 from grail.page.api.values import Receipt, format_app_name, resolve_contract
 from grail.payments.prepared_call import SignatureNeeded
@@ -36,7 +36,7 @@ def add_call_report(route: Endpoint | Stream) -> Endpoint | Stream:
 
         is_resuming = await is_interrupted(call, *inputs)
         try:
-            with redirect_warnings(call.record_warning):
+            with redirect_warnings(call.record_warning), record_failure(call, *inputs):
                 answer = await route.handle(call, *inputs)
         except SignatureNeeded as needed:
             in_btc = call.in_btc or any(getattr(body, "in_btc", False) for body in inputs)

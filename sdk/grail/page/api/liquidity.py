@@ -234,7 +234,9 @@ def _invert_price(text: str) -> str:
     if text in OPEN_ENDS.values():
         return next(end for end in OPEN_ENDS.values() if end != text)
     number = read_typed_number(text)
-    price = float(number.digits) if number else 0
+    price = float(number.digits) if number else -1
+    if price == 0:
+        return OPEN_ENDS[math.inf]
     return format_typable(1 / price) if price > 0 else text
 
 

@@ -11,6 +11,7 @@ from grail.calls.deferred import discard_deferred_callbacks
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.liquidity.providers import read_provider
 from grail.client.liquidity import results
+from grail.client.liquidity.prices import format_price_range, invert_range
 from grail.client.liquidity.quoting import quote_request
 from grail.client.liquidity.receipts import LiquidityReceipt
 from grail.client.liquidity.steps import run_yielding
@@ -105,6 +106,7 @@ class FeeCollection(Paying):
 
     wallet: WalletName
     position: PositionId = None
+    price_unit: PriceUnit = ""
 
 
 class LiquidityQuote(Struct):
@@ -206,11 +208,24 @@ def _to_api_quote(call: ApiCall, quote: results.LiquidityQuote) -> LiquidityQuot
 
 
 async def _to_api_receipt(
-    wallet: AsyncWallet, receipt: LiquidityReceipt, *, in_btc: bool
+    wallet: AsyncWallet, receipt: LiquidityReceipt, body: _LiquidityWish | FeeCollection
 ) -> Receipt:
-    api_receipt = await to_api_receipt(wallet, receipt, in_btc=in_btc)
-    api_receipt.rows = [*receipt.liquidity_rows, *api_receipt.rows]
+    api_receipt = await to_api_receipt(wallet, receipt, in_btc=body.in_btc)
+    rows = receipt.liquidity_rows
+    if receipt.prices is not None and body.price_unit:
+        is_flipped = body.price_unit != receipt.price_unit
+        prices = invert_range(receipt.prices) if is_flipped else receipt.prices
+        rows = [("range", format_price_range(prices, body.price_unit, is_typable=True))]
+    api_receipt.rows = [*rows, *api_receipt.rows]
     return api_receipt
+
+
+async def _open_pool(call: ApiCall, body: _LiquidityWish | FeeCollection) -> AsyncDeployedApp:
+    """Open the pool of a paying call, and reject a unit that its receipt could not have."""
+    app = await open_requested_pool(call)
+    if body.price_unit:
+        choose_direction(read_provider(app), body.price_unit)
+    return app
 
 
 async def quote_add_liquidity(call: ApiCall, body: DepositWish) -> LiquidityQuote:
@@ -255,7 +270,7 @@ async def make_removal_quote(call: ApiCall, body: RemovalWish) -> results.Liquid
 async def add_liquidity(call: ApiCall, body: LiquidityDeposit) -> Receipt:
     """Add liquidity to a pool, for shares or for a range of prices."""
     wallet = open_payer(call, body.wallet, body.balance_limits)
-    app = await open_requested_pool(call)
+    app = await _open_pool(call, body)
     with explain_rejections(app), discard_deferred_callbacks():
         receipt = await wallet.add_liquidity(
             _read_pool_or_terms(app, body.terms),
@@ -267,7 +282,7 @@ async def add_liquidity(call: ApiCall, body: LiquidityDeposit) -> Receipt:
             fee_rate=body.fee_rate,
             once=call.once,
         )
-    api_receipt = await _to_api_receipt(wallet, receipt, in_btc=body.in_btc)
+    api_receipt = await _to_api_receipt(wallet, receipt, body)
     # Only the pool's author knows what its action returns. `returned` still has it.
     api_receipt.rows = [row for row in api_receipt.rows if row[0] != "result"]
     return api_receipt
@@ -276,7 +291,7 @@ async def add_liquidity(call: ApiCall, body: LiquidityDeposit) -> Receipt:
 async def remove_liquidity(call: ApiCall, body: LiquidityRemoval) -> Receipt:
     """Remove a part of a position, and receive its tokens and its fees."""
     wallet = open_payer(call, body.wallet, body.balance_limits)
-    app = await open_requested_pool(call)
+    app = await _open_pool(call, body)
     with explain_rejections(app), discard_deferred_callbacks():
         receipt = await wallet.remove_liquidity(
             _read_pool_or_terms(app, body.terms),
@@ -287,15 +302,15 @@ async def remove_liquidity(call: ApiCall, body: LiquidityRemoval) -> Receipt:
             fee_rate=body.fee_rate,
             once=call.once,
         )
-    return await _to_api_receipt(wallet, receipt, in_btc=body.in_btc)
+    return await _to_api_receipt(wallet, receipt, body)
 
 
 async def collect_fees(call: ApiCall, body: FeeCollection) -> Receipt:
     """Receive the unpaid fees of a range, and leave its liquidity in the pool."""
     wallet = open_payer(call, body.wallet, body.balance_limits)
-    app = await open_requested_pool(call)
+    app = await _open_pool(call, body)
     with explain_rejections(app), discard_deferred_callbacks():
         receipt = await wallet.collect_fees(
             app, position=read_position_id(body.position), fee_rate=body.fee_rate, once=call.once
         )
-    return await _to_api_receipt(wallet, receipt, in_btc=body.in_btc)
+    return await _to_api_receipt(wallet, receipt, body)

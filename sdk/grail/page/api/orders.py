@@ -16,7 +16,7 @@ from msgspec import Meta, Struct
 
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.find_app import find_app
-from grail.client.chain.max_amount.whole_balance import WholeBalance
+from grail.client.chain.max_amount.whole_balance import QUOTE_INTENT, WholeBalance
 from grail.client.chain.orders.async_desk import AsyncOrderDesk
 from grail.client.chain.orders.chosen_desks import find_chosen_desk, read_desk_orders
 from grail.client.orders.limits import find_order_loss, quote_whole_order
@@ -199,8 +199,8 @@ async def quote_order(call: ApiCall, body: OrderToPreview) -> tuple[OrderTerms, 
         if not body.wallet:
             raise InvalidInput('got the amount "max", expected a wallet too', hint='send "wallet"')
         wallet = open_local_wallet(call.session, body.wallet)
-        balance = WholeBalance(wallet, terms.direction.token, b"", CoinPolicy.UNCONFIRMED)
-        terms = desk.reader.complete_order(terms, balance.measure())
+        balance = WholeBalance(wallet, terms.direction.token, QUOTE_INTENT, CoinPolicy.UNCONFIRMED)
+        terms = desk.reader.complete_order(terms, balance.initial_units or balance.measure())
         call.warnings.extend(filter(None, [balance.describe_remainder()]))
     terms.check_price()
     units = terms.request.amount_in
@@ -265,6 +265,12 @@ def _to_api_order(order: PlacedOrder) -> DeskOrder:
     for name in ("amount_in", "min_out", "amount_out", "tip", "quote"):
         fields[name] = None if fields[name] is None else str(fields[name])
     return DeskOrder(**{name: fields[name] for name in DeskOrder.__struct_fields__})
+
+
+async def read_requested_order(call: ApiCall, order_id: str) -> PlacedOrder:
+    """Return an order of the exchange that the path names. Raises `InvalidInput`."""
+    desk = await _open_requested_desk(call)
+    return (await read_desk_orders(desk.reader)).read_order(order_id)[1]
 
 
 async def cancel_order(call: ApiCall, body: OfOrder) -> Receipt:

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Literal
 
 from msgspec import UNSET, Struct, UnsetType
 
+from grail.errors import GrailError
 from grail.page.api.balance_rows import make_reader
 from grail.page.api.pending import summarize_call, summarize_progress
 from grail.page.api.values import Amount, Input, WalletName, open_local_wallet
@@ -13,10 +16,12 @@ from grail.payments.multipart.progress import CallProgress, find_progress_by_key
 from grail.payments.operation import get_idempotency_key, make_keyed_intent, parse_idempotency_key
 from grail.payments.outbox import make_key_lock
 from grail.payments.pending_calls import CallState, is_dropped, list_pending_calls
+from grail.payments.prepared_call import SignatureNeeded
 from grail.payments.records import Outgoing
 from grail.payments.session import Session
 from grail.payments.status import CONFLICTED, LOST
 from grail.web.api import ApiCall
+from grail.web.error_texts import ErrorText, describe_error
 
 OutcomeState = Literal["running", "paid", "pending", "unpaid", "partly_paid"]
 
@@ -36,6 +41,8 @@ class Outcome(Struct):
 
     A call of several transactions has `paid_units` and `unsent_units`, as in the list of pending
     calls. It is `pending` until all are paid, and `partly_paid` if it was given up in between.
+
+    `failure` says why the web UI's latest request with this key failed, if the server still knows.
     """
 
     state: OutcomeState
@@ -44,30 +51,60 @@ class Outcome(Struct):
     overtaken: bool = False
     paid_units: Amount | UnsetType = UNSET
     unsent_units: Amount | UnsetType = UNSET
+    failure: ErrorText | UnsetType = UNSET
 
 
 async def get_outcome(call: ApiCall, query: OutcomeQuery) -> Outcome:
     """What became of the call with an idempotency key. Unlike a repeat, this never pays."""
     session = call.session
-    key = parse_idempotency_key(query.key)
     payer = session.faucet() if query.wallet is None else open_local_wallet(session, query.wallet)
+    outcome = await _find_outcome(call, payer.script, query.key)
+    if outcome.state not in ("running", "paid"):
+        outcome.failure = session.last_failures.get((payer.script, query.key)) or UNSET
+    return outcome
+
+
+@contextmanager
+def record_failure(call: ApiCall, body: object = None) -> Iterator[None]:
+    """Keep the text of a form's error, since its view may have ended before the answer."""
+    wallet = getattr(body, "wallet", None)
+    if call.once is None or call.reader is None or wallet is None:
+        yield
+        return
+    failures = call.session.last_failures
+    call_id = open_local_wallet(call.session, wallet).script, call.once
+    failures.put(call_id, None)
+    try:
+        yield
+    except SignatureNeeded:
+        raise
+    except GrailError as error:
+        text = describe_error(error, call.reader)
+        text.message = call.session.labels.named(text.message)
+        failures.put(call_id, text)
+        raise
+
+
+async def _find_outcome(call: ApiCall, script: bytes, once: str) -> Outcome:
+    session = call.session
+    key = parse_idempotency_key(once)
     # A call that has outlived an earlier server still has its lock.
-    is_locked = make_key_lock(payer.script, key) in session.outbox.locks.locked()
-    if is_locked or query.key in call.running_keys:
+    is_locked = make_key_lock(script, key) in session.outbox.locks.locked()
+    if is_locked or once in call.running_keys:
         return Outcome("running")
     await session.refresh()
-    if (progress := find_progress_by_key(session, payer.script, key)) is not None:
+    if (progress := find_progress_by_key(session, script, key)) is not None:
         return _describe_parts(call, progress)
     for pending in list_pending_calls(session):
         job = pending.current.job
-        if pending.is_made_by(payer.script) and get_idempotency_key(job.intent) == key:
+        if pending.is_made_by(script) and get_idempotency_key(job.intent) == key:
             if pending.may_still_pay:
                 return _describe_outcome(call, "pending", job)
             if pending.state is CallState.PAID:
                 return _describe_outcome(call, "paid", job)
-    sent = session.outbox.get_by_key(payer.script, make_keyed_intent(key, b""))
+    sent = session.outbox.get_by_key(script, make_keyed_intent(key, b""))
     if sent is None:
-        return Outcome("unpaid", overtaken=_is_overtaken(session, payer.script, key))
+        return Outcome("unpaid", overtaken=_is_overtaken(session, script, key))
     status = session.outbox.status(sent, session.ledger)
     if status.sent and not is_dropped(session, status):
         return _describe_outcome(call, "paid", sent)

@@ -23,7 +23,7 @@ from grail.page.api.values import (
     to_api_receipt,
 )
 from grail.payments import pending_actions
-from grail.payments.balance_change import BalanceChange, Drafted
+from grail.payments.balance_change import SATS, BalanceChange, Drafted
 from grail.payments.flow import NOBODY, flow_of
 from grail.payments.hints import CANCELLATION, PEG_IN
 from grail.payments.multipart.progress import CallProgress, find_progress
@@ -190,7 +190,11 @@ def summarize_call(session: Session, job: Outgoing, reader: Reader) -> str:
     title = f"{owner}'s {name} {str(job.txid)[:8]}" if owner else f"{name} {str(job.txid)[:8]}"
     if flow is None or not owner:
         return title
-    changes = flow.gets(owner, 0 if flow.is_fee_deducted(owner) else job.fee)
+    if flow.is_fee_deducted(owner):
+        changes = flow.gets(owner, 0)
+    else:  # as on the call's card
+        change = BalanceChange.from_flows([flow], owner)
+        changes = {**dict(sorted(change.tokens.items())), SATS: change.transferred_sats}
     recipients = sorted(
         {part.whose for part in flow.made} - {part.whose for part in flow.spent} - {NOBODY, owner}
     )
@@ -236,12 +240,16 @@ def to_api_pending(
     progress = call.progress
     if progress is not None and progress.is_partly_paid:
         texts = texts | PARTLY_PAID_STATUS_TEXTS
+    status = texts[call.state].format(depth=depth)
+    failure = session.last_failures.get((script, call.key or ""))
+    if failure is not None and call.state is CallState.PENDING:
+        status += f" Its last attempt failed: {failure.message}"
     return Pending(
         txid=str(call.txid),
         summary=summarize_pending(session, call, reader),
         key=call.key,
         state=call.state,
-        status=texts[call.state].format(depth=depth),
+        status=status,
         may_still_pay=call.may_still_pay,
         retry=to_remedy(find_affected_by_retry(call, calls)),
         cancel=to_remedy(find_affected_by_cancel(call, calls, script)),

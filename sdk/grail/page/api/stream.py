@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from grail.bitcoin.tx import Tx
 from grail.page.api.effects import read_action_effects
 from grail.page.api.values import Event, format_app_name, to_api_events
 from grail.payments.flow import flow_of
 from grail.payments.session import Session
-from grail.protocol.charms import spell
 from grail.protocol.charms.app import Contract
+from grail.protocol.charms.stages import TxStage
 from grail.types import BlockHash, Txid
+from grail.wallet.tx_stages import list_accepted_stages
 from grail.web.api import ApiCall
 
 WATCHED_BLOCKS = 100
@@ -31,6 +31,7 @@ class Used(Struct):
     app: str
     action: str
     events: list[Event]
+    stage: int
 
 
 class Transaction(Struct, tag="transaction"):
@@ -84,33 +85,25 @@ class Watch:
         return events
 
 
-async def _read_app_events(session: Session, contract: Contract, tx: Tx) -> list[Event]:
-    """The events that a valid transaction has put into an app's state."""
-    effects = await read_action_effects(session, contract, tx)
+async def _read_app_events(session: Session, contract: Contract, stage: TxStage) -> list[Event]:
+    """The events that an accepted stage has put into an app's state."""
+    effects = await read_action_effects(session, contract, stage)
     return [] if effects is None else to_api_events(effects.published)
 
 
 async def _describe_transaction(session: Session, txid: Txid, height: int | None) -> Transaction:
     ledger = session.ledger
     tx = ledger.ever_seen(txid)
-    verdict = ledger.verdict(txid)
     if tx is None:  # the network went back in time
         return Transaction(str(txid), height, "", [])
     flow = flow_of(tx, ledger, session.labels)
     actions = []
-    # Anybody can publish a spell that names an action. Only a valid one has carried it out.
-    valid_spell = spell.readable(tx) if verdict and (verdict.checked or verdict.signed) else None
-    for proof in valid_spell.proofs if valid_spell else ():
-        assert valid_spell is not None
-        contract = valid_spell.contracts[proof.contract]
-        bundle = ledger.bundles.get(contract.vk)
-        if bundle is not None and proof.action in bundle.actions:
-            action = bundle.actions[proof.action].name.partition(".")[0]
-            actions.append(
-                Used(
-                    format_app_name(session, contract),
-                    action,
-                    await _read_app_events(session, contract, tx),
-                )
-            )
+    for stage in list_accepted_stages(ledger, tx):
+        for contract, number in stage.actions.items():
+            bundle = ledger.bundles.get(contract.vk)
+            if bundle is not None and number in bundle.actions:
+                action = bundle.actions[number].name.partition(".")[0]
+                app_name = format_app_name(session, contract)
+                events = await _read_app_events(session, contract, stage)
+                actions.append(Used(app_name, action, events, stage.index))
     return Transaction(str(txid), height, flow.happened if flow else "", actions)

@@ -16,6 +16,15 @@ from grail.user_input.short_repr import as_given
 from grail.wallet.payee import namesakes
 from grail.web.api import ApiCall, NotFound
 
+_PLAIN_REASONS = {
+    "ProofMissing": "it moves the app's coins, but has no proof that the app's rules allow this",
+    "ProofInvalid": "it claims to follow the rules, but its proof does not verify",
+    "RowPayee": "the deposit's zkBTC would not go to the depositor",
+    "RowShort": "the depositor would get too little zkBTC",
+    "TurnstileBroken": "bitcoin would leave the vault, although no zkBTC is burned",
+}
+"""The web UI's reason for each rule that stops a theft. The operators use the protocol's terms."""
+
 
 class Thief(Input):
     """The wallet that tries to steal. By default, it sends an invalid proof.
@@ -41,7 +50,8 @@ class Check(Struct):
 class Theft(Struct):
     """The result of an attempted theft. `checks` ends with the first that failed.
 
-    It omits the checks that the theft breaks, but that the operators skipped.
+    It omits the checks that the theft breaks, but that the operators skipped. If it has succeeded,
+    `effect` says what the thief has gained.
     """
 
     summary: str
@@ -49,6 +59,7 @@ class Theft(Struct):
     rule: str
     why: str
     checks: list[Check]
+    effect: str = ""
 
 
 def list_local_deposits(session: Session) -> list[tuple[str, PendingDeposit]]:
@@ -84,4 +95,5 @@ async def steal(call: ApiCall, body: Thief) -> Theft:
     path = theft._path  # noqa: SLF001 -- not a part of the Python API
     checks = [Check(gate.name, gate.asks, gate != path.failed, gate.label) for gate in path.reached]
     summary = theft._title()  # noqa: SLF001
-    return Theft(summary, theft.succeeded, theft.rule, theft.why, checks)
+    why = _PLAIN_REASONS.get(theft.rule, theft.why) if call.reader else theft.why
+    return Theft(summary, theft.succeeded, theft.rule, why, checks, theft.effect)

@@ -142,7 +142,8 @@ def _render_token_lists(values: Sequence[MetricValue]) -> str:
 
 
 def _render_token_item(value: MetricValue) -> Html:
-    unit_names_token = value.number is not None and value.token in (value.unit, f"zk{value.unit}")
+    names = value.unit, f"zk{value.unit}", value.unit.removeprefix("sats of ")
+    unit_names_token = value.number is not None and value.token in names
     name = "" if unit_names_token else tag("small", abbreviate_id(value.token))
     return tag("dd", render_avatar(value.token), name, render_value(value))
 

@@ -23,6 +23,7 @@ from grail.page.metrics.cards import render_problems, render_value
 from grail.page.public.session import is_visitor
 from grail.page.widgets import render_avatar
 from grail.wallet.payee import wallet_names
+from grail.web.error_texts import format_error_line
 
 
 @dataclass(frozen=True)
@@ -47,7 +48,7 @@ class PriceCard:
                 signers = {pair: signers.get(pair, oracle) for pair in pairs}
             return cls(app, signers, dict(zip(pairs, list_price_values(app), strict=True)))
         except GrailError as error:
-            return cls(app, problem="; ".join(filter(None, (str(error), error.hint))))
+            return cls(app, problem=format_error_line(error, is_visitor=is_visitor(app.session)))
 
     def omit_price_parameters(self, api_app: App) -> App:
         """Return an app without the parameters that get one of these prices."""
@@ -59,6 +60,10 @@ class PriceCard:
         declarations = self.app.reader.amounts.get_declarations()
 
         def is_filled(method: Method, parameter: str) -> bool:
+            with suppress(GrailError):  # the callee's own page says why its prices are unknown
+                described = self.app.description.method(method.name)
+                if self.app.reader.prices.has_callee_price(described, parameter):
+                    return True
             price = find_declared_price(declarations, f"{method.name}.{parameter}")
             return price is not None and price.is_signed and price.pair in self.signers
 
@@ -99,6 +104,7 @@ class PriceCard:
             required="",
             inputmode="decimal",
             placeholder=unit,
+            data_number=unit,
             aria_label=f"New price in {unit}",
         )
         return render_form(

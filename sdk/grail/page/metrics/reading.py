@@ -10,8 +10,8 @@ from grail.client.chain.metrics.chain_source import ChainSource
 from grail.client.metrics.changes import MetricChange
 from grail.client.metrics.source import PositionRow
 from grail.client.metrics.values import MetricValue
+from grail.client.results.app_history import ActionKey
 from grail.errors import GrailError
-from grail.types import Txid
 from grail.wallet.payee import wallet_names
 
 History = Sequence[tuple[int | None, Mapping[str, MetricValue]]]
@@ -23,7 +23,7 @@ class ViewMetrics:
     """An app's metrics for one wallet. Each one runs when it is rendered.
 
     - `has_declared`: whether the app has a `@metric` that can run here.
-    - `changes`: the first metric that each transaction has changed.
+    - `changes`: the first metric that each action has changed.
     - `notes`: why metrics are missing.
     """
 
@@ -31,7 +31,7 @@ class ViewMetrics:
     values: Sequence[MetricValue] = ()
     positions: Sequence[PositionRow] = ()
     history: History = ()
-    changes: Mapping[Txid, MetricChange] = field(default_factory=dict)
+    changes: Mapping[ActionKey, MetricChange] = field(default_factory=dict)
     notes: list[str] = field(default_factory=list)
 
     @property
@@ -46,7 +46,7 @@ class ViewMetrics:
 
 
 def read_view_metrics(
-    app: AsyncDeployedApp, wallet: str, txids: Collection[Txid], max_steps: int
+    app: AsyncDeployedApp, wallet: str, actions: Collection[ActionKey], max_steps: int
 ) -> ViewMetrics:
     """Read an app at the last refresh. An error becomes a note, so that its forms still work."""
     metrics = ViewMetrics()
@@ -59,7 +59,7 @@ def read_view_metrics(
         metrics.has_declared = any(not spec.is_view for spec in source.evaluator.specs.values())
         if metrics.has_declared:
             metrics.positions = source.list_positions()
-            metrics.changes = _find_first_changes(source, txids)
+            metrics.changes = _find_first_changes(source, actions)
         if metrics.has_declared or source.evaluator.pairs:
             # As in the activity's rows, an action counts in the block that confirmed it.
             confirmed_at = app.session.ledger.confirmed_at
@@ -80,14 +80,16 @@ def _explain_missing(class_name: str, names: Sequence[str]) -> str:
     )
 
 
-def _find_first_changes(source: ChainSource, txids: Collection[Txid]) -> dict[Txid, MetricChange]:
+def _find_first_changes(
+    source: ChainSource, actions: Collection[ActionKey]
+) -> dict[ActionKey, MetricChange]:
     first_changes = {}
-    remaining = set(txids)
+    remaining = set(actions)
     for moment, changes in source.iter_past_changes():
         if not remaining:
             break
-        if moment.txid is not None and moment.txid in remaining:
-            remaining.remove(moment.txid)
+        if moment.txid is not None and (key := (moment.txid, moment.stage)) in remaining:
+            remaining.remove(key)
             if change := next((each for each in changes if not each.after.problem), None):
-                first_changes[moment.txid] = change
+                first_changes[key] = change
     return first_changes

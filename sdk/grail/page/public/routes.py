@@ -12,6 +12,7 @@ from grail.calls.sync_calls import Portal
 from grail.errors import GrailError, InvalidInput, Unavailable
 from grail.page.api.routes import ROUTES
 from grail.page.api.values import Receipt, open_local_wallet, to_api_receipt
+from grail.page.api.wallets import reword_for_payee
 from grail.page.public.faucet import Faucet
 from grail.page.public.limits import ANONYMOUS, Slots
 from grail.page.public.play_wallets import PlaySession
@@ -161,6 +162,12 @@ async def list_waiting(call: ApiCall) -> list[str]:
     return _get_visitor(call).waits.describe()
 
 
+_FAUCET_REPEAT_ROWS = (
+    ("paid now", "nothing: the faucet pays each wallet only once"),
+    ("to get more", "ask the site's author, or another visitor, to pay your address"),
+)
+
+
 def use_faucet(call: ApiCall) -> Receipt:
     """Get play money for the connected wallet. A repeat pays nothing more."""
     visitor = _get_visitor(call)
@@ -179,10 +186,12 @@ def use_faucet(call: ApiCall) -> Receipt:
     # The visitor has paid no fee.
     tokens = {name: units for name, units in api_receipt.gets.items() if name != "sats"}
     api_receipt.gets = tokens or {"sats": str(visitor.faucet.offer.sats)}
-    if visitor.faucet.offer.tokens and not warnings:  # each token has a transaction of its own
+    if api_receipt.earlier:
+        api_receipt.rows = [*_FAUCET_REPEAT_ROWS]
+    elif visitor.faucet.offer.tokens and not warnings:  # each token has a transaction of its own
         offer = visitor.faucet.offer.describe(call.session.labels)
         api_receipt.rows = [("total play money", offer), *api_receipt.rows]
-    return api_receipt
+    return reword_for_payee(api_receipt)
 
 
 def _select_endpoints(paths: set[str]) -> list[Endpoint]:

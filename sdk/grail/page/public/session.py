@@ -13,7 +13,7 @@ from grail.quorum.transport import HostTransport
 from grail.storage.store import Store
 from grail.types import XOnlyKey
 from grail.wallet.names import Labels
-from grail.wallet.payee import scripts
+from grail.wallet.payee import Payee, scripts
 from grail.web.error_texts import ONLY_AUTHOR_MINES as ONLY_AUTHOR_MINES  # noqa: PLC0414
 
 WALLET_NAME = "my-wallet"
@@ -58,6 +58,11 @@ class VisitorSession(Session):
         self.slow = author.slow
         self.labels = _VisitorLabels(store, author.labels)
         self.fetch_teacher_apps = self._collect_prices
+
+    def payee(self, payee: Payee) -> bytes:
+        """See `Session.payee`. The views call the visitor's wallet "you", so that is a name too."""
+        is_own = isinstance(payee, str) and payee.strip().lower() == "you"
+        return super().payee(WALLET_NAME if is_own else payee)
 
     def ranked(self, keys: Sequence[XOnlyKey]) -> HostTransport:
         """See `Session.ranked`. All visitors use the same connections."""

@@ -71,7 +71,8 @@ def _render_funding_tab(visitor: VisitorNetwork) -> Tab:
     panel = tag("div", *parts, id="own-address", class_="padded")
     if visitor.faucet is not None:
         label = f"Get {visitor.faucet.offer.describe(visitor.session.labels)} of play money"
-        panel = Html(panel + render_form("faucet", "faucet", label, answer="retry"))
+        note = tag("p", "The faucet pays each wallet once.", class_="soft")
+        panel = Html(panel + render_form("faucet", "faucet", label, note, answer="retry"))
     return Tab("faucet", "Fund", panel)
 
 

@@ -16,7 +16,7 @@ from grail.client.exchanges.paths import build_hops
 from grail.client.exchanges.swap_order import read_swap_order
 from grail.client.guards.repeats import check_repeated_swap
 from grail.client.together.block import AtLeast, read_total_limits
-from grail.client.together.checks import check_apps_fit_one_tx
+from grail.client.together.checks import check_path_fits_one_swap
 from grail.draft.fee_limit import FeeLimit
 from grail.payments.receipt import Opened
 from grail.simulation.calls.liquidity import LiquidityCalls
@@ -116,7 +116,7 @@ class PoolCalls(LiquidityCalls):
                 order = replace(order, size=resolve_units(self, MAX, order.give.fe))
             markets = [build_market(world, state, self.number) for state in states]
             if len(markets) > 1:
-                check_apps_fit_one_tx(markets)
+                check_path_fits_one_swap(markets)
             quote = order.quote(markets, world.height)
             names = quote.names
             if order.shown is not None and order.bound is None:

@@ -9,10 +9,10 @@ from typing import Any, Self
 
 from grail.calls.missing_arguments import explain_missing_arguments
 from grail.calls.open_blocks import UNWATCHED, OpenBlocks, Watch
-from grail.calls.user_warnings import PrivacyWarning
 from grail.client.arguments.call_options import check_preview_alone
 from grail.client.exchanges.swap_order import read_swap_order
 from grail.client.guards.call_risks import report_risks
+from grail.client.guards.privacy import check_step_is_not_private
 from grail.client.guards.repeats import check_repeat
 from grail.client.guards.total_limits import (
     TotalLimits,
@@ -28,6 +28,7 @@ from grail.client.liquidity.steps import run_now
 from grail.client.liquidity.terms import ADD, REMOVE, Request
 from grail.client.together.block import TogetherPreview
 from grail.client.together.checks import (
+    NO_CREDIT_HINT,
     OPERATION_NAME,
     OWN_OUTPUT_HINT,
     BlockLifecycle,
@@ -37,6 +38,16 @@ from grail.client.together.checks import (
 )
 from grail.client.together.linked import RESULT, Formula, Source
 from grail.client.together.liquidity_steps import LiquidityStep
+from grail.client.together.opened_coins import (
+    CoinId,
+    CoinLinks,
+    OpenedCoins,
+    collect_coin_values,
+    hide_new_serials,
+    identify_coin_links,
+    is_coin_source,
+    read_serial,
+)
 from grail.client.together.receipts import (
     Gain,
     TogetherReceipt,
@@ -46,14 +57,27 @@ from grail.client.together.receipts import (
     total,
 )
 from grail.client.together.routes import HasRoute, Route
+from grail.client.together.stages import (
+    StepReach,
+    list_newly_staged,
+    place_step,
+    sees_earlier_steps,
+)
 from grail.client.together.swap_steps import SwapPreview, SwapSteps, reject_swap_options
 from grail.contract.execution.plain.interfaces import check_unique_children
 from grail.contract.execution.plain.other_apps import check_call_order
 from grail.display import Cell, Html
 from grail.errors import InsufficientFunds
+from grail.protocol.charms.app import Contract
 from grail.simulation.apps import SimulatedAction, SimulatedApp, unpack_call
 from grail.simulation.engine.arguments import Owned, renew_prices
 from grail.simulation.engine.changes import BalanceChange, NewBalances, commit, compute_balances
+from grail.simulation.engine.coin_arguments import (
+    accept_own_changes,
+    has_coin,
+    list_coin_ids,
+    resolve_linked_coins,
+)
 from grail.simulation.engine.once import (
     find_earlier_identity,
     find_earlier_result,
@@ -63,9 +87,16 @@ from grail.simulation.engine.once import (
     pay_once,
 )
 from grail.simulation.engine.plans import Plan, collect_effects, make_step_row
-from grail.simulation.engine.world import AppState, Deployed, World
+from grail.simulation.engine.stages import (
+    commit_in_stages,
+    find_reach,
+    list_opened_coins,
+    show_after_steps,
+    split_stages,
+)
+from grail.simulation.engine.world import Deployed, World
 from grail.simulation.guards.call_losses import measure_call_loss
-from grail.simulation.guards.call_warnings import iter_leaks
+from grail.simulation.guards.call_warnings import iter_risks, read_private_call
 from grail.simulation.guards.callee_outputs import check_callee_outputs
 from grail.simulation.guards.payees import check_payments_to_apps
 from grail.simulation.reading.liquidity import read_provider
@@ -122,6 +153,8 @@ class _Step:
 
     - `identity`: what `once=` compares.
     - `links`: the formulas of the arguments that follow earlier steps.
+    - `arguments`: as the user gave them. The plan's may lack what the user saw of a coin.
+    - `coin_links`: the coins among them that earlier steps open.
     """
 
     plan: Plan
@@ -131,6 +164,8 @@ class _Step:
     links: Mapping[str, Formula] = field(default_factory=dict)
     shown: Quoted | None = None
     liquidity: LiquidityStep | None = None
+    arguments: Sequence[Any] = ()
+    coin_links: CoinLinks = field(default_factory=dict)
 
     @property
     def app(self) -> Deployed:
@@ -141,14 +176,22 @@ class _Step:
         [gain] = _list_gains([self.plan])
         return gain
 
+    @property
+    def opened(self) -> list[CoinId]:
+        return list_opened_coins(self.plan)
+
     def make_receipt(self) -> SimulatedReceipt:
         return SimulatedReceipt(self.plan)
 
     def make_preview(self) -> Any:
         return SimulatedPreview(self.plan)
 
-    def plan_now(self) -> _Step:
+    def plan_now(self, _earlier: Sequence[Plan]) -> _Step:
         return self
+
+
+type _PlanAfter = Callable[[Sequence[Plan]], _Step]
+"""Plans a step after these plans of the earlier ones."""
 
 
 @dataclass(frozen=True)
@@ -162,7 +205,13 @@ class _RepeatedStep:
     identity: tuple[object, ...]
     receipt: SimulatedReceipt
     gain: Gain
-    plan_now: Callable[[], _Step]
+    plan_now: _PlanAfter
+
+    @property
+    def opened(self) -> list[CoinId]:
+        if (plan := vars(self.receipt).get("plan")) is not None:
+            return list_opened_coins(plan)
+        return list(map(CoinId.from_view, self.receipt.opened))
 
     def make_receipt(self) -> SimulatedReceipt:
         receipt: SimulatedReceipt = mark_as_repeat(self.receipt)
@@ -214,10 +263,53 @@ def _sum_gets(steps: Sequence[Any]) -> Gets:
 
 
 def _check_steps_compatible(plans: Sequence[Plan]) -> None:
-    calls = (call for plan in plans for call in (plan, *plan.called))
-    check_one_action_per_app((call.state.app.contract, call.app_name) for call in calls)
-    check_unique_children([call.tx for plan in plans for call in plan.called])
-    check_call_order({plan.state.tokens[0]: plan.tx for plan in plans})
+    for stage in split_stages(plans):
+        calls = (call for plan in stage for call in (plan, *plan.called))
+        check_one_action_per_app((call.state.app.contract, call.app_name) for call in calls)
+        check_unique_children([call.tx for plan in stage for call in plan.called])
+        check_call_order({plan.state.tokens[0]: plan.tx for plan in stage})
+
+
+def _place_step(
+    world: World,
+    app: Deployed,
+    earlier: Sequence[Plan],
+    plan_in: Callable[[World], Plan],
+    *,
+    takes_new_coin: bool = False,
+) -> Plan:
+    """Plan a step after the `earlier` ones, in the world that it sees, and give it its stage."""
+
+    def plan_step(sees_earlier: bool) -> tuple[Plan, StepReach]:
+        plan = plan_in(show_after_steps(world, earlier) if sees_earlier else world)
+        return plan, find_reach(plan)
+
+    reaches = list(map(find_reach, earlier))
+    plan, reach = place_step(
+        reaches,
+        app.contract,
+        plan_step,
+        calls_apps=app.plain.uses_others,
+        takes_new_coin=takes_new_coin,
+    )
+    for call in plan, *plan.called:
+        call.stage = reach.stage
+    return plan
+
+
+def _plan_call(
+    app: Deployed, action: str, arguments: Sequence[Any], sender: int, world: World
+) -> Plan:
+    """Plan a step in a world that may show what the earlier steps leave."""
+    if (start := world.before_steps) is not None:
+        arguments = accept_own_changes(start, start.state_of(app), arguments)
+    return Plan(world, world.state_of(app), action, arguments, sender, show_prints=False)
+
+
+def _show_to_next_steps(world: World, earlier: Sequence[Plan], apps: Sequence[Contract]) -> World:
+    """Return the world in which new steps of these apps are quoted."""
+    sees_earlier = sees_earlier_steps(list(map(find_reach, earlier)), apps)
+    return show_after_steps(world, earlier) if sees_earlier else world
 
 
 def _iter_self_payments(plan: Plan) -> Iterator[BalanceChange]:
@@ -252,7 +344,21 @@ def _check_transaction(plans: Sequence[Plan], label: str) -> NewBalances:
         except InsufficientFunds as exc:
             exc.hint = OWN_OUTPUT_HINT
             raise
+    _check_no_credit(plans, label)
     return balances
+
+
+def _check_no_credit(plans: Sequence[Plan], label: str) -> None:
+    """Raise `InsufficientFunds` if a stage spends what only a later one gives."""
+    flows = list[BalanceChange]()
+    for stage in split_stages(plans)[:-1]:
+        for plan in stage:
+            flows += [*plan.flows(), *_iter_self_payments(plan)]
+        try:
+            compute_balances(plans[0].world, flows, lambda: label)
+        except InsufficientFunds as exc:
+            exc.hint = NO_CREDIT_HINT
+            raise
 
 
 def execute_plans(plans: Sequence[Plan], label: str) -> dict[str, Any]:
@@ -264,23 +370,40 @@ def execute_plans(plans: Sequence[Plan], label: str) -> dict[str, Any]:
     balances = _check_transaction(plans, label)
     sent_at = (world.height + 1, world.count)
     receipts = [*map(SimulatedReceipt, plans)]
-    commit(world, (*make_step_row(plans), label), balances, collect_effects(plans), plans=plans)
+    step = *make_step_row(plans), label
+    if plans[-1].stage:
+        commit_in_stages(step, plans, balances)
+    else:
+        commit(world, step, balances, collect_effects(plans), plans=plans)
     world.last = plans
     return {"what": label, "_results": receipts, "_sent_at": sent_at}
 
 
 def _quote_plans(steps: Sequence[_Step], plans: Sequence[Plan]) -> Quoted:
     quotes = []
+    new_coins = list[CoinId]()
     for step, plan in zip(steps, plans, strict=True):
-        quote = quote_plan(plan)
+        quote = hide_new_serials(quote_plan(plan), new_coins, step.app.contract, step.app.outline)
+        new_coins += list_opened_coins(plan)
         quotes.append((plan.app_name, quote if step.liquidity is None else omit_results(quote)))
     return sum_quotes(quotes)
 
 
-def _plan_quote(world: World, state: AppState, quote: LiquidityQuote, wallet: Owned) -> Plan:
-    action = SimulatedApp(wallet.simulation, state.app).action(quote.action)
+def _read_output(plans: Sequence[Plan], source: Source) -> int:
+    """Return the current value of something that a later step takes from an earlier one."""
+    plan = plans[source.step]
+    if is_coin_source(source):
+        return read_serial(source, list_opened_coins(plan))
+    result = SimulatedReceipt(plan)
+    if source.token == RESULT:
+        return source.extract_from_result(result.returned)
+    return int(result.gets.get(source.token, 0))
+
+
+def _plan_quote(app: Deployed, quote: LiquidityQuote, wallet: Owned, world: World) -> Plan:
+    action = SimulatedApp(wallet.simulation, app).action(quote.action)
     arguments = action.parameters.read(world, quote.arguments, {})
-    return Plan(world, state, quote.action, arguments, wallet.number, show_prints=False)
+    return _plan_call(app, quote.action, arguments, wallet.number, world)
 
 
 def watch_own_call(wallet: Owned, name: str, args: Sequence[object] = ()) -> Watch:
@@ -298,6 +421,7 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         self._limits = limits
         self._once = once
         self._steps: list[_Step | _RepeatedStep] = []
+        self._opened_coins = OpenedCoins(self)
         self._planned_at: set[tuple[World, int, int]] = set()
 
     @property
@@ -321,12 +445,13 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
             receipt.gets = Gets(gets, self._world.labels)
         return receipts
 
-    def _check_app_unused(self, app: Deployed) -> None:
-        """Reject a second step of one app before its action runs, as a chain's wallet does."""
+    @property
+    def _plans(self) -> list[Plan]:
+        return [step.plan for step in self._steps if isinstance(step, _Step)]
+
+    def _check_app_fits(self, app: Deployed) -> None:
         apps = *(step.app for step in self._steps), app
-        check_apps_fit_one_tx(
-            [SimulatedApp(self._wallet.simulation, deployed) for deployed in apps]
-        )
+        check_apps_fit_one_tx(SimulatedApp(self._wallet.simulation, deployed) for deployed in apps)
 
     def use(self, action: Any, /, *args: object, **kwargs: object) -> SimulatedPreview:
         """Add an action, given as for `wallet.use`, and return its preview."""
@@ -353,7 +478,10 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         order = read_swap_order(world.labels, pool, give, amount, buy, min_out, max_in, None, get)
         swap = SwapSteps(self, world.labels, order, amount)
         states = [get_exchange_state(world, contract) for contract in order.pools]
-        markets = [build_market(world, state, self._wallet.number) for state in states]
+        sender = self._wallet.number
+        markets = markets_at_start = [build_market(world, state, sender) for state in states]
+        if (after := _show_to_next_steps(world, self._plans, order.pools)) is not world:
+            markets = [build_market(after, after.state_of(state.app), sender) for state in states]
         calls = swap.iter_calls(markets, [state.app.outline for state in states])
         step_count = len(self._steps)
         try:
@@ -361,10 +489,16 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
                 action = SimulatedApp(self._wallet.simulation, state.app).action(name)
                 swap.previews.append(self._add_step(action, (), arguments, warns_of_size=False))
             if not has_used_key(self._wallet, self._once):
-                last_step = len(self._steps) - 1
-                self._limits = swap.check_quote(markets, world.height, self._limits, last_step)
+                self._limits = swap.check_quote(
+                    markets,
+                    world.height,
+                    self._limits,
+                    len(self._steps) - 1,
+                    markets_at_start if self._plans[-1].stage else None,
+                )
         except BaseException:
             del self._steps[step_count:]
+            self._opened_coins.forget_from(step_count)
             raise
         self._limits = swap.add_limits(self._limits, len(self._steps) - 1)
         return swap.summarize()
@@ -414,16 +548,21 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
             options=options,
         )
         state = get_exchange_state(world, world.labels.contract(call.pool))
-        self._check_app_unused(state.app)
+        app = state.app
+        self._check_app_fits(app)
         provider = read_provider(world, state, self._wallet.number)
-        identity = state.app.key, call.words
+        identity = app.key, call.words
         earlier = [step.liquidity if isinstance(step, _Step) else None for step in self._steps]
 
-        def plan_step() -> _Step:
-            quote = run_now(call.plan(provider, partial(plan_request, provider), earlier))
-            return _Step(_plan_quote(world, state, quote, self._wallet), identity, liquidity=call)
+        def plan_step(plans: Sequence[Plan]) -> _Step:
+            current = provider
+            if (after := _show_to_next_steps(world, plans, [app.contract])) is not world:
+                current = read_provider(after, after.state_of(app), self._wallet.number)
+            quote = run_now(call.plan(current, partial(plan_request, current), earlier))
+            plan = _place_step(world, app, plans, partial(_plan_quote, app, quote, self._wallet))
+            return _Step(plan, identity, liquidity=call)
 
-        step = self._find_repeated_step(state.app, [identity], plan_step) or plan_step()
+        step = self._find_repeated_step(app, [identity], plan_step) or plan_step(self._plans)
         self._check_step_compatible(step)
         preview = self._append_step(step)
         gets = call.link_pair(provider, preview.gets, len(self._steps) - 1)
@@ -431,7 +570,7 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         return preview
 
     def _find_repeated_step(
-        self, app: Deployed, identities: Sequence[object], plan_step: Callable[[], _Step]
+        self, app: Deployed, identities: Sequence[object], plan_step: _PlanAfter
     ) -> _RepeatedStep | None:
         """Return the next step as this block's key has paid it, if it has one of the identities."""
         if self._once is None:
@@ -464,22 +603,31 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         self._check_step_compatible(step)
         if warns_of_size and isinstance(step, _Step) and step.shown is None:
             gets, _ = step.gain
-            measure_loss = partial(measure_call_loss, step.plan)
-            self._limits = self._limits.check_call(len(self._steps), gets, measure_loss)
+            self._limits = self._limits.check_call(
+                len(self._steps),
+                step.app.contract,
+                gets,
+                partial(measure_call_loss, step.plan),
+                partial(measure_call_loss, step.plan, self._world) if step.plan.stage else None,
+            )
         return self._append_step(step)
 
     def _read_previewed_step(self, preview: SimulatedPreview) -> _Step | _RepeatedStep:
         previewed = preview.plan
         app = previewed.state.app
-        self._check_app_unused(app)
+        self._check_app_fits(app)
         identity = make_call_identity(app, previewed.name, previewed.arguments)
 
-        def plan_step() -> _Step:
-            plan = preview.again(self._world, self._wallet.number, shows=False, keeps_max=True)
+        def plan_step(plans: Sequence[Plan]) -> _Step:
+            world = self._world
+            # "max" keeps its number, since other steps may pay for it.
+            arguments = renew_prices(world, app, previewed.name, previewed.arguments)
+            plan_in = partial(_plan_call, app, previewed.name, arguments, self._wallet.number)
+            plan = _place_step(world, app, plans, plan_in)
             shown = replace(quote_plan(previewed), risks=preview._risks)  # noqa: SLF001
-            return _Step(plan, identity, shown=shown)
+            return _Step(plan, identity, shown=shown, arguments=arguments)
 
-        return self._find_repeated_step(app, [identity], plan_step) or plan_step()
+        return self._find_repeated_step(app, [identity], plan_step) or plan_step(self._plans)
 
     def _read_call_step(
         self, action: Any, args: Sequence[object], kwargs: Mapping[str, object]
@@ -487,33 +635,57 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         target, positional, keywords = unpack_call(self._wallet, action, args, kwargs)
         links = self._collect_links(target.method, positional, keywords)
         arguments = target.parameters.read(self._world, positional, keywords)
-        app = self._world.state_of(target.deployed).app
-        self._check_app_unused(app)
+        state = self._world.state_of(target.deployed)
+        app = state.app
+        self._check_app_fits(app)
+        coins = list_coin_ids(self._world, state, arguments)
+        values_by_name = collect_coin_values(target.method, positional, keywords)
+        coin_values = [value for each in values_by_name.values() for value in each]
+        coin_links = self._opened_coins.link(coins, coin_values)
         values = {**dict(zip(target.method.parameters, positional, strict=False)), **keywords}
         # A linked amount may differ when the block runs again, so it counts by its formula.
         # The keys in older pickles lack the formulas.
-        old_identity = make_call_identity(app, target.name, arguments, omitted=links)
+        fixed_arguments = resolve_linked_coins(arguments, coin_links, lambda _: 0)
+        old_identity = make_call_identity(app, target.name, fixed_arguments, omitted=links)
         identity = *old_identity, *((name, str(formula)) for name, formula in links.items())
+        identity = *identity, *identify_coin_links(coin_links)
 
-        def plan_step() -> _Step:
-            world = self._world
-            sender = self._wallet.number
-            plan = Plan(
-                world, world.state_of(app), target.name, arguments, sender, show_prints=False
+        def plan_step(plans: Sequence[Plan]) -> _Step:
+            current: Sequence[Any] = arguments
+            if len(plans) > max((source.step for source in coin_links.values()), default=-1):
+                current = resolve_linked_coins(arguments, coin_links, partial(_read_output, plans))
+            plan_in = partial(_plan_call, app, target.name, current, self._wallet.number)
+            plan = _place_step(
+                self._world, app, plans, plan_in, takes_new_coin=bool(plans and coin_links)
             )
-            return _Step(plan, identity, target, values, links)
+            return _Step(
+                plan, identity, target, values, links, arguments=arguments, coin_links=coin_links
+            )
 
-        return self._find_repeated_step(app, [identity, old_identity], plan_step) or plan_step()
+        identities = [identity] if coin_links else [identity, old_identity]
+        if repeated_step := self._find_repeated_step(app, identities, plan_step):
+            return repeated_step
+        self._opened_coins.check_unambiguous(coins, coin_values, partial(has_coin, self._world))
+        return plan_step(self._plans)
 
     def _check_step_compatible(self, step: _Step | _RepeatedStep) -> None:
-        steps = *self._steps, step
-        _check_steps_compatible([each.plan for each in steps if isinstance(each, _Step)])
+        if not isinstance(step, _Step):
+            return
+        plans = [*self._plans, step.plan]
+        _check_steps_compatible(plans)
+        for index in list_newly_staged([plan.stage for plan in plans]):
+            plan = plans[index]
+            check_step_is_not_private(plan.what(), read_private_call(plan, any_note=True))
 
     def _append_step(self, step: _Step | _RepeatedStep) -> SimulatedPreview:
         world = self._world
         preview: SimulatedPreview = step.make_preview()
         gets, preview.returned = self._link_results(preview.gets, preview.returned, world.labels)
         preview.gets = Views(world, world.state_of(step.app)).named(gets)
+        if step.opened:
+            preview.opened = self._opened_coins.record(
+                len(self._steps), step.opened, preview.opened
+            )
         self._steps.append(step)
         self._planned_at.add((world, world.count, world.height))
         self._limits = replace(self._limits, previewed=None)
@@ -521,7 +693,10 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
 
     def _list_planned_steps(self) -> list[_Step]:
         self._check_ready_to_send()
-        return [step.plan_now() for step in self._steps]
+        steps = list[_Step]()
+        for step in self._steps:
+            steps.append(step.plan_now([earlier.plan for earlier in steps]))
+        return steps
 
     def _replan_steps(self, steps: Sequence[_Step]) -> list[Plan]:
         """Return the steps' plans for the present state. Linked amounts follow their steps."""
@@ -534,32 +709,31 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         is_current = self._planned_at == {(world, world.count, world.height)}
         if has_same_prices and is_current and all(isinstance(step, _Step) for step in self._steps):
             return [step.plan for step in steps]
-
-        def read_step_output(source: Source) -> int:
-            result = SimulatedReceipt(plans[source.step])
-            if source.token == RESULT:
-                return source.extract_from_result(result.returned)
-            return int(result.gets.get(source.token, 0))
-
         for step in steps:
-            old_plan = step.plan
-            state = world.state_of(old_plan.state.app)
-            if (call := step.liquidity) is not None:
-                provider = read_provider(world, state, old_plan.sender)
-                quote = call.resize(provider, call.read_linked_amounts(read_step_output))
-                plans.append(_plan_quote(world, state, quote, self._wallet))
-                continue
-            arguments = step.plan.arguments
-            if step.action is not None and step.links:
-                linked_values = evaluate_links(
-                    old_plan.app_name, step.action.method, step.links, read_step_output
-                )
-                arguments = step.action.parameters.read(world, (), {**step.values, **linked_values})
-            arguments = renew_prices(world, state.app, old_plan.name, arguments)
+            plan_in = partial(self._replan_step, step, plans)
+            takes_new_coin = bool(step.coin_links)
             plans.append(
-                Plan(world, state, old_plan.name, arguments, old_plan.sender, show_prints=False)
+                _place_step(world, step.app, plans, plan_in, takes_new_coin=takes_new_coin)
             )
         return plans
+
+    def _replan_step(self, step: _Step, earlier: Sequence[Plan], world: World) -> Plan:
+        old_plan = step.plan
+        read_output = partial(_read_output, earlier)
+        if (call := step.liquidity) is not None:
+            provider = read_provider(world, world.state_of(step.app), old_plan.sender)
+            linked_amounts = call.read_linked_amounts(read_output)
+            sees_earlier = world.before_steps is not None
+            quote = call.resize(provider, linked_amounts, sees_earlier=sees_earlier)
+            return _plan_quote(step.app, quote, self._wallet, world)
+        arguments = step.arguments
+        if step.action is not None and step.links:
+            method = step.action.method
+            linked_values = evaluate_links(old_plan.app_name, method, step.links, read_output)
+            arguments = step.action.parameters.read(world, (), {**step.values, **linked_values})
+        arguments = resolve_linked_coins(arguments, step.coin_links, read_output)
+        arguments = renew_prices(world, step.app, old_plan.name, arguments)
+        return _plan_call(step.app, old_plan.name, arguments, old_plan.sender, world)
 
     def _check_limits(self, steps: Sequence[_Step], plans: Sequence[Plan]) -> None:
         original_plans = [step.plan for step in steps]
@@ -579,12 +753,10 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
                 _quote_plans(steps, plans), OPERATION_NAME, previews
             )
 
-    def _iter_leaks(
-        self, steps: Sequence[_Step], plans: Sequence[Plan]
-    ) -> Iterator[PrivacyWarning]:
+    def _iter_risks(self, steps: Sequence[_Step], plans: Sequence[Plan]) -> Iterator[Warning]:
         for step, plan in zip(steps, plans, strict=True):
             other_steps = [other for other in plans if other is not plan]
-            yield from iter_leaks(plan, step.values.values(), other_steps)
+            yield from iter_risks(plan, step.values.values(), other_steps)
 
     def preview(self) -> SimulatedPlans:
         """What the steps so far would do now. `send` then requires this, within `slippage`."""
@@ -592,10 +764,13 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         plans = self._replan_steps(steps)
         _check_transaction(plans, OPERATION_NAME)
         self._limits.check_minimums(_list_gains(plans), self._world.labels)
-        risks = report_risks(self._iter_leaks(steps, plans), None)
+        risks = report_risks(self._iter_risks(steps, plans), None)
         previewed = replace(_quote_plans(steps, plans), risks=risks)
         self._limits = replace(self._limits, previewed=previewed)
         previews = _add_carrier_sats([*map(SimulatedPreview, plans)])
+        for index, (plan, preview) in enumerate(zip(plans, previews, strict=True)):
+            if opened := list_opened_coins(plan):
+                preview.opened = self._opened_coins.record(index, opened, preview.opened)
         return SimulatedPlans(gets=_sum_gets(previews), steps=previews)
 
     def send(self) -> SimulatedSum:
@@ -611,7 +786,7 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
                 unpreviewed = [plan for step, plan in pairs if step.shown is None]
                 check_callee_outputs(unpreviewed, OPERATION_NAME, limits.fee.most)
             accepted = collect_accepted_risks(limits, (step.shown for step in steps))
-            report_risks(self._iter_leaks(steps, plans), accepted)
+            report_risks(self._iter_risks(steps, plans), accepted)
             return SimulatedSum(**execute_plans(plans, OPERATION_NAME))
 
         self._check_ready_to_send()

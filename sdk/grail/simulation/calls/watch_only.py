@@ -51,7 +51,7 @@ from grail.wallet.descriptors import OwnerKey
 _SIGNED_CALLS = (
     *("pay", "deposit", "recover", "peg_out", "issue", "transfer", "create_pool", "swap"),
     *("add_liquidity", "remove_liquidity", "deploy", "use", "place", "take_back"),
-    "collect_fees",
+    *("collect_fees", "adapt"),
 )
 
 

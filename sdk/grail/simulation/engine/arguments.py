@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 
 from grail.client.arguments.app_arguments import ArgumentReader, Arguments, CoinHandle
 from grail.client.arguments.list_arguments import expand_signed_groups
+from grail.client.prices.feed import CalleeFeeds, PriceFeed
 from grail.contract.app_class.escrow import escrows_of
 from grail.contract.app_class.utxo_classes import (
     FIELD_CLASSES,
@@ -23,7 +24,8 @@ from grail.contract.datatypes.maps.hashes import NOTE_PART, Note
 from grail.contract.datatypes.signed.parameter import MessageType
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import App, Contract
-from grail.simulation.engine.prices import SimulatedPrices, StandingParts
+from grail.simulation.engine.adapters import resolve_exchange
+from grail.simulation.engine.prices import SimulatedPrices, StandingParts, find_forwarded
 from grail.simulation.engine.world import (
     AppState,
     Deployed,
@@ -99,6 +101,10 @@ class SimulatedReader(ArgumentReader):
         def is_only_token(token: App) -> bool:
             return token.fe in world.tokens and not world.is_app(token)
 
+        def open_callee_feed(field_index: int) -> PriceFeed:
+            token = world.directory.tokens[world.state_of(app).pool.fields[field_index]]
+            return SimulatedReader(world, world.apps[get_key(token)].app).prices
+
         super().__init__(
             app.outline,
             world.labels,
@@ -108,6 +114,8 @@ class SimulatedReader(ArgumentReader):
             read_state=partial(_read_stored_state, world, app),
             get_declarations=lambda: app.amount_declarations,
             price_backend=SimulatedPrices(world, app),
+            callee_feeds=CalleeFeeds(partial(find_forwarded, app), open_callee_feed),
+            resolve_exchange=partial(resolve_exchange, world),
         )
         self._world = world
         self._plain_app = app.plain
@@ -140,7 +148,7 @@ class SimulatedReader(ArgumentReader):
         if state is None:
             message = "got an app of another network, or one whose deployment was undone"
             raise InvalidInput(message, hint="pass an app of this simulation")
-        if not state.app.plain.layout.code.uses("call", "collect", "deploy"):
+        if not state.app.plain.layout.can_own:
             raise InvalidInput(
                 f"{self._world.app_name(state.app)} cannot be an owner: "
                 "it could never use what it owns",

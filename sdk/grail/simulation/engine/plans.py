@@ -11,18 +11,21 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from operator import ne
+from itertools import groupby
+from operator import attrgetter, ne
 from typing import Any
 
 from grail.client.guards.moved_tokens import SENDER, Move, check_moved_tokens
 from grail.client.guards.payees import make_no_owner_error
 from grail.contract.app_class.any_token.amounts import insert_before_sats
 from grail.contract.app_class.call import DEPLOY, STATE
+from grail.contract.app_class.swaps import is_adapter_class
 from grail.contract.app_class.utxo_classes import CARRIER
 from grail.contract.datatypes.abi.composites import Items
 from grail.contract.datatypes.abi.types import Leaf
 from grail.contract.datatypes.maps.journal import MAX_ENTRIES
 from grail.contract.execution.plain.around import (
+    CallContext,
     PendingPayments,
     ResolvedApp,
     add_pending_payment,
@@ -41,6 +44,7 @@ from grail.draft.escrow import SERVICE_MARGIN
 from grail.errors import InvalidInput, Unsatisfied
 from grail.payments.hints import OPEN_ESCROW_HINT
 from grail.simulation.compiling import warn_of_too_many_writes
+from grail.simulation.engine.adapters import make_rejection_error
 from grail.simulation.engine.arguments import Coins, WrittenArguments, find_coin_key
 from grail.simulation.engine.changes import BalanceChange, Effect, NewBalances, compute_balances
 from grail.simulation.engine.coin_log import CoinLogEntry, record_coins
@@ -76,11 +80,13 @@ class Plan:
     - `taken`: the keys of the guarded coins that it takes.
     - `called`: a plan for each app that it calls, at any depth.
     - `vbytes`: the size of a transaction with only this call, once a market has estimated it.
+    - `stage`: its stage in a transaction with several actions of one app; else 0.
     """
 
     carrier = 0
     carrier_sats = 0
     vbytes = 0
+    stage = 0
     others: Sequence[Payment] = ()
     orders: Mapping[OutPoint, Order] = {}
     coins: Mapping[tuple[int, int], Position] = {}
@@ -97,11 +103,12 @@ class Plan:
         *,
         show_prints: bool = True,
         substitute: Callable[..., Any] | None = None,
+        context: CallContext | None = None,
     ) -> None:
         """Run the call. Raises `Unsatisfied` if the app refuses, and `InvalidInput`.
 
         Without `show_prints`, an accepted call does not print until `show()`. For `substitute`, see
-        `PlainApp.run`.
+        `PlainApp.run`. A `context` replaces the app's own.
         """
         self.world = world
         self.state = state
@@ -117,6 +124,8 @@ class Plan:
                 for argument in arguments
             ]
         app = state.app
+        if context is None and (state.waiting or app.plain.uses_others):
+            context = build_call_context(world, state, sender)
         try:
             tx = app.plain.run(
                 name,
@@ -128,13 +137,11 @@ class Plan:
                 scope=app.scope,
                 shows=show_prints,
                 substitute=substitute,
-                around=build_call_context(world, state, sender)
-                if state.waiting or app.plain.uses_others
-                else None,
+                around=context,
             )
         except Refusal as rejection:
             __tracebackhide__ = True  # pytest would print `arguments`, which may be secret
-            error = rejection.error()
+            error = make_rejection_error(world, rejection)
             error.call.app = world, state
             if rejection.call is not None and rejection.call.inputs[0] is app.plain:
                 app.kept_calls.add((name, error.file, error.line), rejection.call)
@@ -266,6 +273,9 @@ class Plan:
         self.called = [
             _Called(self.world, callee.callee, callee.tx) for callee in walk_nested_calls(tx)
         ]
+        adapters = {call.state.app.owner: call for call in self.called if call.is_adapter}
+        for call in self.called if adapters else ():
+            call._adapter = adapters.get(call.sender)  # noqa: SLF001 -- a subclass
         plans = self, *self.called
         extra_tokens = [
             *{token: 0 for plan in plans for token in plan.tokens if token not in self.tokens}
@@ -380,7 +390,8 @@ class Plan:
             )
         has_private = bool(state.app.plain.methods[self.name].private)
         is_hidden = (has_private or not self._are_numbers) and self._hides_sender()
-        if tx.maps or tx.events or tx.answer is not None or other_gets or held_shares or is_hidden:
+        has_extras = is_hidden or held_shares or self.stage
+        if tx.maps or tx.events or tx.answer is not None or other_gets or has_extras:
             answer = None if tx.answer is None else state.app.plain.encode_result(tx)
             writes = [*map(get_map_writes, tx.maps)]
             entry_count = sum(map(len, writes)) + len(tx.events)
@@ -388,13 +399,13 @@ class Plan:
             if entry_count > MAX_ENTRIES and not tx.escrows:
                 warn_of_too_many_writes(self.state.app, self.name, entry_count)
             journal = writes, tx.events, answer, other_gets
-            if is_hidden or held_shares:
-                journal = *journal, is_hidden, held_shares
+            if has_extras:
+                journal = *journal, is_hidden, held_shares, self.stage
         if not self._are_numbers:
             arguments = [*map(self._encode_for_log, arguments, tx.arguments.values())]
         if has_private:
             arguments = store_private_arguments(self.world, state.app, self.name, arguments)
-        header = self.height, self.name, self.sender, journal
+        header = self.height, self.name, self.shown_sender, journal
         row = (*header, *main_utxo.fields, *main_utxo.holds, *gets, *arguments)
         return self._apply_to_state, (state.actions, row)
 
@@ -405,6 +416,19 @@ class Plan:
         for name, argument in zip(app.plain.methods[self.name].types, self.arguments, strict=True):
             if not isinstance(argument, Mapping):
                 yield from types[name].leaves(argument, name)
+
+    _adapter: Plan | None = None
+    """For an exchange's trade, the call of the adapter that has passed it on."""
+
+    @property
+    def is_adapter(self) -> bool:
+        """Whether the app only passes a trade on. Results omit such a call."""
+        return is_adapter_class(self.state.app.plain.rules.app)
+
+    @property
+    def shown_sender(self) -> int:
+        """The sender in histories: for a `tx.swap`, the app that trades, and not its adapter."""
+        return self.sender if self._adapter is None else self._adapter.sender
 
     def _hides_sender(self) -> bool:
         """Whether a chain would not show the sender."""
@@ -439,6 +463,8 @@ class Plan:
 
     def _apply_to_state(self, row_index: int, row: Row) -> None:
         state = self.state
+        if (real_world := self.world.before_steps) is not None:
+            state = real_world.apps[state.app.key]
         tx = self.tx
         state.pool = tx.main_utxo_after
         for stored, entries in zip(state.maps, tx.maps):  # noqa: B905 -- faster
@@ -499,11 +525,17 @@ def compute_waiting_payments(world: World, calls: Sequence[Plan]) -> dict[bytes,
     return waiting
 
 
-def collect_effects(plans: Sequence[Plan]) -> list[Effect]:
-    """Return a transaction's changes to its apps, and to the apps that they call or pay."""
-    world = plans[0].world
+def collect_effects(
+    plans: Sequence[Plan], waiting: Mapping[bytes, PendingPayments] | None = None
+) -> list[Effect]:
+    """Return a transaction's changes to its apps, and to the apps that they call or pay.
+
+    For a stage, `waiting` has the uncollected payments after it and all earlier stages.
+    """
+    world = plans[0].world.before_steps or plans[0].world
     calls = [call for plan in plans for call in (plan, *plan.called)]
-    waiting = compute_waiting_payments(world, calls)
+    if waiting is None:
+        waiting = compute_waiting_payments(world, calls)
     effects: list[Effect] = [
         (setattr, (world.apps[key], "waiting", payments)) for key, payments in waiting.items()
     ]
@@ -517,6 +549,12 @@ def collect_effects(plans: Sequence[Plan]) -> list[Effect]:
 
 
 def make_step_row(plans: Sequence[Plan]) -> Row:
-    """Return a transaction's row in `World.steps`: its apps, then a tuple of those they call."""
-    callee_keys = tuple(callee.state.app.key for plan in plans for callee in plan.called)
-    return "use", *(plan.state.app.key for plan in plans), *[callee_keys] * bool(callee_keys)
+    """Return a transaction's row in `World.steps`. `rows.read_stages` reads it."""
+    row: list[object] = ["use"]
+    for _, group in groupby(plans, attrgetter("stage")):
+        stage = list(group)
+        row += (plan.state.app.key for plan in stage)
+        callee_keys = tuple(callee.state.app.key for plan in stage for callee in plan.called)
+        if callee_keys or plans[-1].stage:
+            row.append(callee_keys)
+    return tuple(row)

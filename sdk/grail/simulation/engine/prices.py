@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from functools import lru_cache
 from typing import Any
 
+from grail.client.prices.forwarding import CalleeParameter, find_forwarded_prices
 from grail.client.prices.records import PriceChange, StandingPrice, find_prices_at
 from grail.client.prices.signing import KEY_PURPOSE, derive_signer, sign_standing_price
 from grail.client.prices.trades import SignedPrices
-from grail.contract.compiled.description import Description
+from grail.contract.compiled.description import Description, Method
 from grail.contract.execution.price import Signer
 from grail.errors import InvalidInput
 from grail.simulation.engine.log import Log
@@ -33,6 +35,28 @@ def rewind_prices(world: World, app: Deployed, state_number: int, height: int) -
         past.prices = {}
         SimulatedPrices(past, app).append(0, find_prices_at(changes, state_number, height))
     return past
+
+
+def find_forwarded(app: Deployed, method: Method) -> Mapping[str, Sequence[CalleeParameter]]:
+    """Run `find_forwarded_prices` for a method of an outline, which has no execution paths."""
+    if not app.plain.layout.code.uses("call"):  # its app fields are minters, or only read
+        return {}
+    version = app.as_deployed.summary.code
+    app_class: Any = app.plain.rules.app
+    return _trace_forwarded_prices(app_class, version).get(method.name, {})
+
+
+@lru_cache(maxsize=64)
+def _trace_forwarded_prices(
+    app: Any, _version: object
+) -> dict[str, dict[str, list[CalleeParameter]]]:
+    # These load the tracer, which most simulations need only at a deploy.
+    from grail.contract.pipeline.callees import describe_sketch
+    from grail.contract.pipeline.pooled_compiler import trace_quietly
+
+    traced = trace_quietly(app)
+    methods = {} if traced is None else describe_sketch(traced).methods
+    return {name: find_forwarded_prices(method) for name, method in methods.items()}
 
 
 class _LoggedChanges(Sequence[PriceChange]):

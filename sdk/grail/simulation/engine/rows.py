@@ -7,6 +7,7 @@ holdings after the call; what the sender got; and the arguments.
 
 - a deploy: the fields of `DeployStep`.
 - "use": the key of each app; then perhaps a tuple with the keys of their callees, and a label.
+  With several stages, each has its keys and always its tuple. `read_stages` reads both forms.
 - a cheat: its summary; for a mint to a wallet also the token, the units and the owner.
 - any other kind: the height, the wallet, and the arguments of its call.
 """
@@ -26,7 +27,7 @@ KIND = 0
 
 
 class Journal(NamedTuple):
-    """The column `JOURNAL`. A row stores None, the first four fields, or all of them."""
+    """The column `JOURNAL`. A row stores None, or at least the first four fields."""
 
     writes: Sequence[Content] = ()
     events: Sequence[Any] = ()
@@ -37,6 +38,8 @@ class Journal(NamedTuple):
     """Whether a chain would not show the sender."""
     held_shares: Mapping[int, int] = {}
     """The main UTXO's shares of the apps in its fields."""
+    stage: int = 0
+    """The call's stage in its transaction."""
 
 
 EMPTY_JOURNAL = Journal()
@@ -45,6 +48,26 @@ EMPTY_JOURNAL = Journal()
 def read_journal(stored: Row | None) -> Journal:
     """Name the parts of a row's journal."""
     return Journal(*stored) if stored else EMPTY_JOURNAL
+
+
+class StageKeys(NamedTuple):
+    """The apps that the user calls in one stage, and their callees. Each has one row for it."""
+
+    apps: Sequence[bytes]
+    callees: Sequence[bytes]
+
+
+def read_stages(step: Row) -> list[StageKeys]:
+    """Return the stages of a "use" step, in order. Most transactions have one."""
+    stages = []
+    apps = list[bytes]()
+    for part in step:
+        if type(part) is bytes:
+            apps.append(part)
+        elif type(part) is tuple:
+            stages.append(StageKeys(apps, part))
+            apps = []
+    return [*stages, StageKeys(apps, ())] if apps else stages
 
 
 class DeployStep(NamedTuple):

@@ -400,6 +400,16 @@ class TransactionMeter(Protocol):
     ) -> tuple[Sequence[Any], Sequence[Any]]:
         """Return a transaction's balances after its fee, and the effects that record it."""
 
+    def record_stage(
+        self,
+        world: World,
+        step: tuple[Any, ...],
+        balances: Sequence[Any],
+        plans: Sequence[Any],
+        stage_count: int,
+    ) -> Sequence[Any]:
+        """Return the effects that record a stage, which `charge` has left out."""
+
 
 class World:
     """The mutable state of a simulation: everything that an undo resets.
@@ -418,6 +428,7 @@ class World:
     - `last`: the plans of the last transaction, for `net.trace()`. Copies and pickles lack them.
     - `supply_bounds`: an upper bound of the supply of each token that `sim.mint` has counted.
       Copies and pickles count again.
+    - `before_steps`: in a world that only shows what a block's earlier steps leave, the real one.
     """
 
     last: Sequence[Any] = ()
@@ -427,6 +438,7 @@ class World:
     reference_prices: Mapping[tuple[int, int], float] = {}
     checker: WorldChecker | None = None
     meter: TransactionMeter | None = None
+    before_steps: World | None = None
 
     def __init__(self, directory: Directory, height: int, *, automine: bool) -> None:
         self.directory = directory

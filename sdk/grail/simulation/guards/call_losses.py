@@ -21,14 +21,20 @@ from grail.contract.execution.plain.coins import Coin
 from grail.errors import InvalidInput
 from grail.simulation.engine.arguments import WrittenArguments
 from grail.simulation.engine.plans import Plan, QuotePlan
+from grail.simulation.engine.world import World
 from grail.simulation.reading.liquidity import read_provider
 from grail.simulation.reading.views import Views
 from grail.simulation.receipts import label_gets
 
 
-def measure_call_loss(plan: Plan) -> CallLoss:
-    """Return what a trade loses to its price impact, or a deposit to a false price."""
+def measure_call_loss(plan: Plan, fair_world: World | None = None) -> CallLoss:
+    """Return what a trade loses to its price impact, or a deposit to a false price.
+
+    With `fair_world`, a trade's loss counts from the price there.
+    """
     app = plan.state.app
+    trial_world = fair_world or plan.world
+    trial_state = plan.state if fair_world is None else fair_world.state_of(app)
     arguments = dict(zip(app.plain.methods[plan.name].types, plan.arguments, strict=True))
     numbers = {name: value for name, value in arguments.items() if type(value) is int}
     types = app.outline.method(plan.name).types
@@ -37,7 +43,7 @@ def measure_call_loss(plan: Plan) -> CallLoss:
         smaller_numbers = replace_input_leaves(types, numbers, smaller_amounts)
         smaller_arguments = list({**arguments, **smaller_numbers}.values())
         trial = QuotePlan(
-            plan.world, plan.state, plan.name, smaller_arguments, plan.sender, show_prints=False
+            trial_world, trial_state, plan.name, smaller_arguments, plan.sender, show_prints=False
         )
         return _read_flows(trial)
 

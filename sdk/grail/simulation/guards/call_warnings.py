@@ -25,7 +25,9 @@ from grail.simulation.engine.arguments import Coins
 from grail.simulation.engine.plans import Plan, QuotePlan
 from grail.simulation.engine.private_calls import classify_plain_call, vary_secret_arguments
 from grail.simulation.engine.world import SATS_NUMBER, AppState, Deployed, Order, World
+from grail.simulation.guards import callee_checks
 from grail.simulation.guards.call_losses import measure_call_loss
+from grail.simulation.guards.payees import iter_payment_risks
 from grail.simulation.guards.used_addresses import is_address_used
 from grail.simulation.reading.views import Views
 from grail.types import OutPoint, Txid
@@ -35,7 +37,11 @@ _PLACEHOLDER_OUTPOINT = OutPoint(Txid(bytes(32)), 0)
 
 def warn_of_large_trade(plan: Plan, slippage: int = 0) -> None:
     """Warn of a large trade. This costs a run, so payments below 1 % of a reserve skip it."""
-    for units, reserve in zip(plan.gets, plan.tx.main_utxo_after.holds):  # noqa: B905 -- faster
+    reserves = plan.tx.main_utxo_after.holds
+    if len(plan.gets) > len(plan.state.tokens):  # no field names these tokens: they only pass
+        extra_count = len(plan.gets) - len(plan.state.tokens)
+        reserves = *reserves[: len(plan.state.tokens) - 1], *[0] * extra_count, reserves[-1]
+    for units, reserve in zip(plan.gets, reserves):  # noqa: B905 -- faster
         if units < 0 and -100 * units > reserve:
             if message := measure_call_loss(plan).format_warning(slippage):
                 plan.balances()  # an error comes before a warning
@@ -89,7 +95,7 @@ def check_order_limit(world: World, state: AppState, order: Order, written_minim
 
 
 def can_leak_secret(app: Deployed, action: str) -> bool:
-    """Whether an action takes a note, a seal or a private value, and so needs `iter_leaks`."""
+    """Whether an action takes a note, a seal or a private value, and so may leak it."""
     method = app.outline.method(action)
     return bool(method.private) or any(map(_has_secret, method.types.values()))
 
@@ -100,8 +106,17 @@ def _has_secret(type_: AbiType) -> bool:
     return any(map(_has_secret, type_.children.values()))
 
 
-def iter_leaks(
+def iter_risks(
     plan: Plan, user_values: Iterable[object] = (), other_steps: Sequence[Plan] = ()
+) -> Iterator[Warning]:
+    """Yield the risks of a call, which a preview accepts."""
+    yield from _iter_leaks(plan, user_values, other_steps)
+    yield from callee_checks.iter_call_risks(plan)
+    yield from iter_payment_risks(plan)
+
+
+def _iter_leaks(
+    plan: Plan, user_values: Iterable[object], other_steps: Sequence[Plan]
 ) -> Iterator[PrivacyWarning]:
     """Yield how this call, given `user_values`, would reveal a secret or its caller on a chain."""
     state = plan.state
@@ -112,7 +127,7 @@ def iter_leaks(
     secrets = privacy.SecretArguments(state.app.contract, plan.iter_argument_leaves(), note_apps)
     stores_seal = partial(_stores_seal, state)
     yield from privacy.iter_secret_leaks(label, state.app.outline, secrets, stores_seal)
-    if call := _read_private_call(plan, other_steps):
+    if call := read_private_call(plan, other_steps):
         yield from privacy.iter_caller_leaks(label, call)
 
 
@@ -126,10 +141,15 @@ def _stores_seal(state: AppState, kind: int, seal: int) -> bool:
     )
 
 
-def _read_private_call(plan: Plan, other_steps: Sequence[Plan]) -> privacy.PrivateCall | None:
-    """Return what a chain's transaction would show of a private call; None for any other call."""
+def read_private_call(
+    plan: Plan, other_steps: Sequence[Plan] = (), *, any_note: bool = False
+) -> privacy.PrivateCall | None:
+    """Return what a chain's transaction would show of a private call; None for any other call.
+
+    With `any_note`, each call counts that takes a note and ignores its sender.
+    """
     caller = classify_plain_call(plan.state.app, plan.name, plan.tx)
-    if not caller.is_private:
+    if not (caller.is_private or (any_note and caller.has_note)):
         return None
     *token_gains, sats_gain = plan.gets
     has_coins = any(plan.world.balances.get(plan.sender, {}).values())

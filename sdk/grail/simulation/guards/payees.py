@@ -10,6 +10,7 @@ from grail.client.guards.payees import (
     AppPayment,
     check_app_payments,
     find_collected_fields,
+    iter_adapter_risks,
 )
 from grail.contract.app_class.utxo_classes import get_own_tokens
 from grail.contract.datatypes.abi.types import Leaf
@@ -31,6 +32,12 @@ def check_payments_to_apps(plan: Plan) -> None:
         check_app_payments(plan.what(), payments, list_arguments, list_stored)
 
 
+def iter_payment_risks(plan: Plan) -> Iterator[Warning]:
+    """Run `iter_adapter_risks` for a call."""
+    if any(call.tx.paid for call in plan.called):
+        yield from iter_adapter_risks(plan.what(), _iter_app_payments(plan))
+
+
 def _iter_app_payments(plan: Plan) -> Iterator[AppPayment]:
     world = plan.world
     calls = plan, *plan.called
@@ -45,13 +52,16 @@ def _iter_app_payments(plan: Plan) -> Iterator[AppPayment]:
                     is_acting=any(acting.state.app.key == payee.app.key for acting in calls),
                     can_receive=_can_receive(payee.app),
                     is_collected=_can_collect_token(payee, token),
+                    is_adapter=any(
+                        each.is_adapter and each.state.app.key == payee.app.key for each in calls
+                    ),
                 )
 
 
 def _can_receive(app: Deployed) -> bool:
     layout = app.plain.layout
     calls_minter = bool(get_own_tokens(layout.app))
-    return calls_minter or layout.code.uses("call", "collect", "deploy")
+    return calls_minter or layout.can_own
 
 
 def _iter_argument_numbers(plan: Plan) -> Iterator[int]:

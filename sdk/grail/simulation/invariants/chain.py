@@ -92,7 +92,7 @@ class SimulatedChain(DeployedChain):
             return self.widen_coin(state.stored.coins[ref.kind, ref.serial].coin)
         return super().get_coin(state, ref)
 
-    def build_context(self, state: AuditState) -> CallContext:
+    def build_context(self, state: AuditState, _replies: object = (), /) -> CallContext:
         """Return the app's waiting payments and the other apps."""
         assert isinstance(state, VisibleState)
         return build_call_context(state.world, state.stored)

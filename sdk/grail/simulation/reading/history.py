@@ -48,6 +48,7 @@ from grail.simulation.engine.rows import (
     DeployStep,
     Journal,
     read_journal,
+    read_stages,
 )
 from grail.simulation.engine.world import CHEAT, AppState, World
 from grail.simulation.reading.views import Views, Writes
@@ -68,6 +69,7 @@ class LoggedCall(NamedTuple):
     arguments: Sequence[Any]
     tokens: Sequence[int]
     is_sender_hidden: bool = False
+    stage: int = 0
 
 
 def read_logged_call(state: AppState, index: int) -> LoggedCall:
@@ -99,6 +101,7 @@ def read_logged_call(state: AppState, index: int) -> LoggedCall:
         arguments[:count],
         all_tokens,
         journal.is_sender_hidden,
+        journal.stage,
     )
 
 
@@ -139,8 +142,10 @@ def list_receipts(world: World, *, is_funded: bool) -> Receipts:
             _, events = read_next_action(key)
             label = f"{world.apps[key].app.outline.name} {DEPLOY}"
         elif kind == "use":
-            actions = [read_next_action(key) for key in parts if type(key) is bytes]
-            action_counts.update(key for part in parts if type(part) is tuple for key in part)
+            actions = list[tuple[str, tuple[Event, ...]]]()
+            for apps, callees in read_stages(step):
+                actions += map(read_next_action, apps)
+                action_counts.update(callees)
             label = parts[-1] if type(parts[-1]) is str else actions[0][0]
             events = tuple(event for _, emitted in actions for event in emitted)
         elif kind == "order":
@@ -188,6 +193,7 @@ class LoggedRows:
         return SimulatedEvent(
             height=row.height + 1,
             action=row.action,
+            stage=row.stage,
             state=views.coin(row.pool),
             sender=None if row.is_sender_hidden else views.owner(row.sender),
             gets=views.units(row.gets, row.tokens, by_name=True),
@@ -199,7 +205,7 @@ class LoggedRows:
         )
 
     def columns(self) -> Columns:
-        """The columns of a real network's history, without `txid`."""
+        """The columns of a real network's history, without `txid` and `stage`."""
         log = self._state.log
         tokens = self._views.token_names
         journals = list(map(read_journal, log.read_column(JOURNAL)))
@@ -343,6 +349,7 @@ def build_trace(world: World, subject: Any) -> Trace:
         calls += [
             _make_tracer(callee.world, callee.state).called(record_acceptance(callee.tx), top_call)
             for callee in plan.called
+            if not callee.is_adapter
         ]
     return Trace(calls=calls)
 

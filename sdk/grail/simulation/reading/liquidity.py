@@ -10,6 +10,7 @@ from functools import partial
 from grail.client.liquidity.declarations import read_pool_rules
 from grail.client.liquidity.provider import RECENT_BLOCKS, Deploy, Provider, ReferencePrice
 from grail.client.liquidity.runners import ClassRunner
+from grail.client.together.liquidity_steps import add_earlier_steps
 from grail.contract.execution.plain.coins import Coin
 from grail.protocol.charms.app import App
 from grail.simulation.engine.other_apps import build_call_context
@@ -35,7 +36,7 @@ def read_provider(
     coins = {key: position.coin for key, position in state.coins.items()}
     holdings = world.balances.get(sender, {})
     spendable = balances or holdings
-    return Provider(
+    provider = Provider(
         market=market,
         description=app.outline,
         rules=rules,
@@ -47,6 +48,9 @@ def read_provider(
         find_deploy=partial(_find_deploy, world, state),
         find_reference_price=partial(_find_reference_price, world, state, sender, market.pair),
     )
+    if (start := world.before_steps) is None:
+        return provider
+    return add_earlier_steps(provider, partial(read_provider, start, start.apps[app.key], sender))
 
 
 def _find_reference_price(

@@ -9,7 +9,7 @@ from grail.client.together.receipts import flow_told
 from grail.contract.app_class.call import DEPLOY
 from grail.display import amount
 from grail.simulation.engine.log import Row
-from grail.simulation.engine.rows import KIND, DeployStep
+from grail.simulation.engine.rows import KIND, DeployStep, StageKeys, read_stages
 from grail.simulation.engine.world import CHEAT, AppState, World
 from grail.simulation.reading.history import LoggedRows
 from grail.simulation.reading.views import get_owner_name
@@ -19,16 +19,18 @@ def summarize_steps(world: World, first: int) -> Iterator[str]:
     """Yield a line for each row of `World.steps`, from the index `first` on."""
     call_counts = Counter[bytes]()  # a step names only its apps, whose logs have the calls
     for index, step in enumerate(world.steps):
-        called_keys = []
+        stages = []
         if step[KIND] == DEPLOY:
-            called_keys = [DeployStep.from_row(step).key]
+            stages = [StageKeys([DeployStep.from_row(step).key], ())]
         elif step[KIND] == "use":
-            called_keys = [part for part in step if type(part) is bytes]
-            call_counts.update(key for part in step if type(part) is tuple for key in part)
+            stages = read_stages(step)
+        calls = list[str]()
+        for apps, callees in stages:
+            if index >= first:
+                calls += (_describe_call(world, world.apps[key], call_counts[key]) for key in apps)
+            call_counts.update([*apps, *callees])
         if index >= first:
-            calls = [_describe_call(world, world.apps[k], call_counts[k]) for k in called_keys]
             yield ", and ".join(calls) or _describe_other_step(world, step)
-        call_counts.update(called_keys)
 
 
 def _describe_call(world: World, state: AppState, index: int) -> str:

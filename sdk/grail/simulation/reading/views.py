@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import cache, cached_property, partial
 from typing import Any, cast
 
+from grail.client.adapters.naming import AdaptedExchange
 from grail.client.app_coins import CoinView, Positions, beside
 from grail.client.app_results import Renamed
 from grail.client.arguments.app_arguments import CoinHandle
@@ -22,8 +23,9 @@ from grail.contract.execution.plain.call import PlainCall
 from grail.contract.execution.plain.coins import Coin
 from grail.contract.execution.plain.maps import Content
 from grail.contract.execution.plain.refusal import Refusal
+from grail.simulation.engine.adapters import read_adapted_exchange
 from grail.simulation.engine.arguments import SimulatedReader
-from grail.simulation.engine.other_apps import build_call_context
+from grail.simulation.engine.other_apps import build_call_context, find_state_by_token
 from grail.simulation.engine.world import AppState, Order, Position, World
 from grail.types import OutPoint
 from grail.wallet.amount_formatter import (
@@ -103,6 +105,16 @@ class Views:
         """Return a token as users see it, or None for an unknown one."""
         token = self._world.directory.tokens.get(number)
         return None if token is None else TokenName(self.format_token_name(number), token)
+
+    def adapted_exchange(self, number: int) -> AdaptedExchange | None:
+        """Return an adapter as users see it, or None for any other app."""
+        world = self._world
+        adapter = find_state_by_token(world, number)
+        if adapter is None or (exchange := read_adapted_exchange(adapter)) is None:
+            return None
+        tokens = world.directory.tokens
+        name = TokenName(world.shown(exchange), tokens[exchange])
+        return AdaptedExchange.from_exchange(name, tokens[number], is_verified=True)
 
     def value(self, type_: str, number: int) -> Any:
         """Return a stored number as users see it. `type_` is its name in a description."""

@@ -7,7 +7,8 @@ from contextlib import suppress
 from typing import Any
 
 from grail.client.async_app import AsyncDeployedApp
-from grail.client.chain.history_reader import iter_actions_at, iter_main_outpoints
+from grail.client.chain.apps.main_versions import iter_main_versions
+from grail.client.chain.history_reader import iter_actions_at
 from grail.client.prices.records import (
     MAX_STORED_CHANGES,
     PriceChange,
@@ -53,10 +54,12 @@ async def copy_price_history(
     """
     await app.session.refresh()
     tip = app.session.ledger.height
-    outpoints = [*iter_main_outpoints(app)][::-1]
+    versions = [*iter_main_versions(app)][::-1]
     # On a chain, an app also gets a new state when another app only reads it.
-    state_numbers = {outpoint.txid: number for number, outpoint in enumerate(outpoints, 1)}
-    actions = [*iter_actions_at(app, outpoints)]
+    state_numbers = {
+        (version.txid, version.stage.index): number for number, version in enumerate(versions, 1)
+    }
+    actions = [*iter_actions_at(app, versions)]
     changes = [
         change
         for change in SimulatedPrices(world, state.app).list_changes()
@@ -73,7 +76,7 @@ async def copy_price_history(
         blocks_since = change.height - read_logged_call(state, change.actions - 1).height
         height = tip if previous.height is None else min(previous.height - 1 + blocks_since, tip)
         prices = tuple(map(translate_price, change.prices))
-        return PriceChange(state_numbers[previous.txid], height, prices)
+        return PriceChange(state_numbers[previous.txid, previous.stage], height, prices)
 
     raw = encode_changes([*map(translate_change, changes)])
     app.session.store.write(make_file_name(app.contract), raw, lasting=True)

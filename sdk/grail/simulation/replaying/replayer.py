@@ -22,6 +22,7 @@ from grail.contract.app_class.utxo_classes import CARRIER, FIELD_CLASSES, SATS, 
 from grail.contract.datatypes.abi.defined import Compound
 from grail.contract.datatypes.abi.scalars import (
     APP,
+    EXCHANGE,
     HASH,
     ORACLE_KEY,
     OWNER,
@@ -56,7 +57,7 @@ from grail.simulation.cheats.replayed_mints import Mints, collect_mints
 from grail.simulation.engine.log import Row
 from grail.simulation.engine.other_apps import count_blocks_before_deploy
 from grail.simulation.engine.private_calls import load_private_arguments
-from grail.simulation.engine.rows import KIND, DeployStep
+from grail.simulation.engine.rows import KIND, DeployStep, StageKeys, read_stages
 from grail.simulation.engine.signers import map_keys_to_signers
 from grail.simulation.engine.world import CHEAT, SATS_NUMBER, ZKBTC, AppState, World
 from grail.simulation.reading.history import LoggedCall, LoggedRows, read_logged_call
@@ -217,10 +218,7 @@ class Replayer:
     def _send_step(self, step: Row) -> None:
         kind = step[KIND]
         if kind == "use":
-            callee_keys = next((part for part in step if isinstance(part, tuple)), ())
-            self._replay_calls(
-                [self._world.apps[key] for key in step if isinstance(key, bytes)], callee_keys
-            )
+            self._replay_calls(read_stages(step))
             return
         if kind == DEPLOY:
             key, name, fields, first_entries = DeployStep.from_row(step)
@@ -422,7 +420,7 @@ class Replayer:
             return self._get_wallet(wallet).public_key(app) if app else number
         if type_ is ORACLE_KEY:
             return self._translate_oracle(state, number)
-        if type_ is APP:
+        if type_ in (APP, EXCHANGE):
             return self._tokens[number] if number else NOBODY
         if type_ is HASH and number in self._world.directory.preimages:
             number = self._hashed(number)
@@ -600,9 +598,22 @@ class Replayer:
     def _get_class_name(self, app: Any) -> str:
         return str(app.inner.description.name)
 
-    def _replay_calls(self, states: Sequence[AppState], callee_keys: Sequence[bytes]) -> None:
+    def _read_next_calls(self, stages: Sequence[StageKeys]) -> list[LoggedCall]:
+        """Return the rows of a transaction's steps. An app has one for each stage that it is in."""
+        rows = []
+        earlier_counts = Counter[bytes]()
+        for keys, callee_keys in stages:
+            for key in keys:
+                index = self._sent_counts[key] + earlier_counts[key]
+                rows.append(read_logged_call(self._world.apps[key], index))
+            earlier_counts.update([*keys, *callee_keys])
+        return rows
+
+    def _replay_calls(self, stages: Sequence[StageKeys]) -> None:
+        states = [self._world.apps[key] for stage in stages for key in stage.apps]
+        callee_keys = [key for stage in stages for key in stage.callees]
         apps = [self._apps[state.app.key] for state in states]
-        rows = [read_logged_call(state, self._sent_counts[state.app.key]) for state in states]
+        rows = self._read_next_calls(stages)
         self._mine_to_height(rows[0].height)
         wallet = self._translate_owner(rows[0].sender)
         label = f"call {len(self.receipts) + 1:,}, " + " and ".join(

@@ -91,7 +91,7 @@ def test_S24_deposit_that_does_not_pay_its_service_is_refused(story: Story) -> N
             InvalidInput, match=r"too small for a peg-in.* at least 330 that become zkBTC"
         ) as caught:
             draft_peg_in(story.context, compiled(ZkBtc), deposit, coin, RATE)
-        assert caught.value.hint == "deposit 4,330 sats or more"
+        assert caught.value.error_code == "deposit_too_small"
 
 
 def test_S22_fee_beyond_the_owners_bound_is_refused(story: Story) -> None:

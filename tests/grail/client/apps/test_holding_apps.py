@@ -14,7 +14,6 @@ from sample_apps.holding_apps import Collection, Fund, Market, Router, Treasury
 import grail
 from grail import U64, Escrow, Guarded, Owner, PooledApp, Token, action
 from grail.auditing.random_steps import StepGenerator
-from grail.contract.app_class.other_apps.rules import ONE_ACTION_HINT
 from grail.contract.audit.named_values import OWNERS
 from grail.contract.audit.other_apps import create_chain
 from grail.contract.audit.steps import StepInput, StepRejected
@@ -273,13 +272,13 @@ def test_the_audit_asks_a_promise_about_the_app_and_its_token():
     assert Treasury.audit(progress=False)
 
 
-def test_the_refusal_of_two_actions_shows_the_way_that_works(net):
+def test_two_actions_pay_out_the_apps_own_token_in_one_transaction(net):
     alice = net.wallet("alice")
     app = alice.deploy(Treasury(usd=net.token("FEE")))
-    with pytest.raises(InvalidInput) as refused, alice.together() as both:  # noqa: PT012
+    with alice.together() as both:
         both.use(app.sell("FEE", 1))
         both.use(app.sell("FEE", 2))
-    assert refused.value.hint == ONE_ACTION_HINT
+    assert (app.state.holds["FEE"], app.state.holds[app.token]) == (3, 997)
 
 
 class PaysItself(PooledApp):

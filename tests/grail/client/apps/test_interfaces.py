@@ -130,7 +130,7 @@ def test_a_deploy_refuses_an_app_without_the_interface(w):
 
 def test_a_call_refuses_an_app_without_the_interface(w):
     w.bob.use(w.vault.deposit(1_000))
-    with pytest.raises((Unsatisfied, InvalidInput), match="does not offer"):
+    with pytest.raises((Unsatisfied, InvalidInput), match="no interface"):
         w.alice.use(w.vault.migrate(w.alice.deploy(FlatFee())))
 
 

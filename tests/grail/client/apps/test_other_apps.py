@@ -84,10 +84,12 @@ def test_a_swap_in_the_same_transaction_does_not_move_a_read(w):
     assert t.receipt.steps[1].gets["USD"] == 10**6
 
 
-def test_a_callee_cannot_also_be_a_step(w):
-    with pytest.raises(InvalidInput), w.alice.together() as t:  # noqa: PT012
+def test_a_callee_that_is_also_a_step_acts_in_two_stages(w):
+    with w.alice.together() as t:
         t.use(w.pool.swap(1_000, True))
         t.use(w.vault.buy(1_000))
+    rows = [(row.txid, row.stage, row.sender) for row in w.pool.history()[-2:]]
+    assert rows == [(t.receipt.txid, 0, w.alice), (t.receipt.txid, 1, w.vault)]
 
 
 def test_slippage_covers_a_price_that_an_app_reads_or_gets(w, monkeypatch):

@@ -11,7 +11,7 @@ from sample_apps.ceremony_keys import held, strict
 import grail
 from grail import SATS, U64, Owner, OwnToken, PooledApp, Token, action
 from grail.client.chain.apps import own_tokens
-from grail.client.chain.own_token_deploys import OwnTokenDeploy
+from grail.client.chain.multipart_deploys import MultipartDeploy
 from grail.contract.minter import OwnTokenMinter
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import ChainFull, InsufficientFunds, InvalidInput, Unavailable, Unsatisfied
@@ -209,12 +209,12 @@ class Lookalike(PooledApp):
 
 def deployed_with(net, minter):
     """Deploy a `Ticket` as a dishonest wallet would: with this app as the minter of its token."""
-    deploy = OwnTokenDeploy._deploy_minter
+    deploy = MultipartDeploy._deploy_minter
 
     async def swapped(*given, **named):
         return minter.inner, (await deploy(*given, **named))[1]
 
-    with patch.object(OwnTokenDeploy, "_deploy_minter", swapped):
+    with patch.object(MultipartDeploy, "_deploy_minter", swapped):
         return net.wallet("alice").deploy(Ticket)
 
 

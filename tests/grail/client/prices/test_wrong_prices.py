@@ -118,13 +118,14 @@ def test_a_wrappers_missing_price_says_which_oracle_its_callee_needs():
     sim = grail.simulate()
     alice = sim.wallet("alice")
     broker = alice.deploy(Broker(shop=open_pawnshop(sim), gold="GOLD", usd="USD"))
-    with pytest.raises(InvalidInput, match="price is missing") as caught:
-        alice.use(broker.sell())
-    assert "grail.Oracle" in caught.value.hint
+    alice.use(broker.sell())  # with the shop's standing price
 
     oracle = grail.Oracle()
     shop = alice.deploy(Pawnshop(gold="GOLD", usd="USD", oracle=oracle))
     broker = alice.deploy(Broker(shop=shop, gold="GOLD", usd="USD"))
+    with pytest.raises(InvalidInput, match="price is missing") as caught:
+        alice.use(broker.sell())
+    assert "callee" in caught.value.hint
     alice.use(broker.sell(oracle.sign(shop, "20 USD per GOLD")))
     assert broker.state.holds["USD"] == 2_000
 

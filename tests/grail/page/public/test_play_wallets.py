@@ -564,6 +564,14 @@ def test_the_faucets_receipt_lists_the_tokens_too(page):
     assert any("1,000.00 USD" in text and "1.00 GOLD" in text for text in texts)
 
 
+def test_a_second_request_to_the_faucet_says_why_it_pays_nothing(page):
+    visitor = VisitorClient(page).play()
+    assert dict(visitor.post("faucet")["sats_rows"])["sats balance"] == f"+{FAUCET_SATS:,} sats"
+    repeat = visitor.post("faucet")
+    assert repeat["sats_rows"] == [["sats balance", "unchanged"]]
+    assert "only once" in dict(repeat["rows"])["paid now"]
+
+
 def test_the_faucets_receipt_does_not_add_the_fee_to_the_sats(page):
     assert VisitorClient(page).play().post("faucet")["gets"] == {"sats": str(FAUCET_SATS)}
 

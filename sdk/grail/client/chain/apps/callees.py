@@ -3,22 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 
-from grail.bitcoin.tx import Tx
 from grail.client.app_coins import CoinViews
-from grail.client.app_results import CalledApp, find_spent_coins
+from grail.client.app_results import CalledApp
 from grail.client.chain.app_reader import AppReader
 from grail.client.chain.apps import past_calls, related_apps
 from grail.client.guards.callee_outputs import check_output_cost
 from grail.client.results.changes import CoinChanges
+from grail.contract.compiled.adapters import looks_like_adapter
 from grail.draft.app_call import NO_COIN, Called, Planned
 from grail.draft.fee_limit import FeeLimit
 from grail.errors import Unavailable
 from grail.payments.session import Session
-from grail.protocol.charms import spell
 from grail.protocol.charms.app import Contract, script_fe
+from grail.protocol.charms.stages import TxStage
 from grail.protocol.charms.state import kind_of
 from grail.wallet.coins import Coin
+from grail.wallet.tx_stages import list_made_coins, list_spent_coins
 
 
 def describe_planned_callees(session: Session, planned: Planned) -> tuple[CalledApp, ...]:
@@ -31,41 +33,46 @@ def describe_planned_callees(session: Session, planned: Planned) -> tuple[Called
         published = views.published(call.outcome)
         return CalledApp.of(call.app.contract, call.asked.method.name, changes, published)
 
-    return tuple(map(describe_callee, planned.called))
+    return _omit_adapters(session, map(describe_callee, planned.called))
 
 
-def describe_callees_in_tx(session: Session, caller: Contract, tx: Tx) -> tuple[CalledApp, ...]:
-    """Return the effects on an app's callees in a published transaction. Raises `Unavailable`."""
-    tx_spell = spell.parse(tx)
-    assert tx_spell is not None  # every action has one
-    nfts = past_calls.CallFootprint.from_tx(session, tx, tx_spell, caller).nfts - {caller.nft}
-    contracts = (app.contract for charms in tx_spell.outs for app in charms if app in nfts)
-    return tuple(describe_call_in_tx(session, app, tx) for app in dict.fromkeys(contracts))
+def describe_callees_in_stage(
+    session: Session, caller: Contract, stage: TxStage
+) -> tuple[CalledApp, ...]:
+    """Return the effects on an app's callees in a published stage. Raises `Unavailable`."""
+    nfts = past_calls.CallFootprint.from_stage(session, stage, caller).nfts - {caller.nft}
+    contracts = (app.contract for charms in stage.spell.outs for app in charms if app in nfts)
+    callees = (describe_call_in_stage(session, app, stage) for app in dict.fromkeys(contracts))
+    return _omit_adapters(session, callees)
 
 
-def describe_call_in_tx(session: Session, app: Contract, tx: Tx) -> CalledApp:
-    """Return the effects on one app that acts in a published transaction. Raises `Unavailable`."""
+def _omit_adapters(session: Session, callees: Iterable[CalledApp]) -> tuple[CalledApp, ...]:
+    """An app that only looks like an adapter, and keeps a part of a trade, stays in the result."""
+
+    def is_adapter(callee: CalledApp) -> bool:
+        description = callee.contract and related_apps.load_description(session, callee.contract)
+        return bool(description and looks_like_adapter(description))
+
+    return tuple(each for each in callees if any(each.gains.values()) or not is_adapter(each))
+
+
+def describe_call_in_stage(session: Session, app: Contract, stage: TxStage) -> CalledApp:
+    """Return the effects on one app that acts in a published stage. Raises `Unavailable`."""
     if (description := related_apps.load_description(session, app)) is None:
         raise Unavailable(f"this machine does not have the description of the callee {app}")
-    tx_spell = spell.parse(tx)
-    assert tx_spell is not None  # every action has one
-    outputs = [Coin(NO_COIN, *pair) for pair in zip(tx.outputs, tx_spell.outs, strict=False)]
-    action_numbers = {tx_spell.contracts[proof.contract]: proof.action for proof in tx_spell.proofs}
     reader = AppReader(session, description, app)
     views = reader.views(reader.before_deploy())
-    changes = read_coin_changes(session, views, app, tx)
-    main_utxo = _select_app_coins(app, outputs)[0]
-    action = description.compiled.bundle.actions[action_numbers[app]].name.partition(".")[0]
+    changes = read_coin_changes(views, app, stage)
+    main_utxo = _select_app_coins(app, list_made_coins(stage))[0]
+    action = description.compiled.bundle.actions[stage.actions[app]].name.partition(".")[0]
     return CalledApp.of(app, action, changes, views.published(main_utxo))
 
 
-def read_coin_changes(session: Session, views: CoinViews, app: Contract, tx: Tx) -> CoinChanges:
-    """Return an app's coins before and after a published transaction."""
-    tx_spell = spell.parse(tx)
-    assert tx_spell is not None  # every action has one
-    outputs = [Coin(NO_COIN, *pair) for pair in zip(tx.outputs, tx_spell.outs, strict=False)]
-    before = _select_app_coins(app, find_spent_coins(session, tx).values())
-    after = _select_app_coins(app, outputs)
+def read_coin_changes(views: CoinViews, app: Contract, stage: TxStage) -> CoinChanges:
+    """Return an app's coins before and after a stage of a published transaction."""
+    before = _select_app_coins(app, list_spent_coins(stage))
+    made = _select_app_coins(app, list_made_coins(stage))
+    after = [replace(coin, outpoint=NO_COIN) for coin in made]
     return CoinChanges(list(map(views.of, before)), list(map(views.of, after)))
 
 

@@ -78,7 +78,7 @@ def _has_description_hash(app: Description, digest: bytes) -> bool:
 
 def find_own_token_problems(name: str, app: AppOnChain) -> Iterator[str]:
     """Yield a message for each own token or address, at any depth, that others may control."""
-    yield from _find_false_identity_fields(name, app)
+    yield from find_false_identity_fields(name, app)
     names = [field for field, _ in app.description.main_utxo.fields]
     for field, expected in app.description.apps.items():
         peer = app.peers.get(names.index(field))
@@ -89,7 +89,8 @@ def find_own_token_problems(name: str, app: AppOnChain) -> Iterator[str]:
             yield f"{path} {problem}, so someone besides {name} could mint it"
 
 
-def _find_false_identity_fields(name: str, app: AppOnChain) -> Iterator[str]:
+def find_false_identity_fields(name: str, app: AppOnChain) -> Iterator[str]:
+    """Yield a message for each hidden field that does not have the app's real address or token."""
     for field, index in app.description.identity.items() if app.pool else ():
         if app.pool_fields[index] != app.identity[field]:
             yield f"{name} was deployed with a false {field}, so its deployer could rob its users"
@@ -108,7 +109,7 @@ def _find_minter_problem(app: AppOnChain, field: str, minter: AppOnChain | None)
 def iter_lookalike_warnings(session: Session | None, name: str, app: AppOnChain) -> Iterator[str]:
     """Yield a warning for each field, at any depth, whose app may have other rules."""
     names = [field for field, _ in app.description.main_utxo.fields]
-    yield from _find_false_identity_fields(name, app)
+    yield from find_false_identity_fields(name, app)
     risk = f"its author could take what {name} gives it, or show false prices"
     for field, expected in app.description.apps.items():
         peer = app.peers.get(names.index(field))

@@ -1,54 +1,60 @@
-"""Reads from a transaction on the chain which of its apps called which."""
+"""Reads from a stage of a transaction which of its apps called which."""
 
 from __future__ import annotations
 
+from collections import defaultdict, deque
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from typing import cast
+from typing import Any, cast
 
 from grail.bitcoin.tx import Tx
-from grail.payments.block_state import charms_at
 from grail.payments.session import Session
 from grail.protocol.charms.app import App, Contract
 from grail.protocol.charms.fact_list import Name
-from grail.protocol.charms.spell import Spell
+from grail.protocol.charms.stages import TxStage
 from grail.protocol.charms.state import kind_of
+from grail.wallet.tx_stages import list_stages
 
 
-def find_callers(session: Session, tx: Tx, tx_spell: Spell) -> dict[Contract, Contract]:
+def find_callers(session: Session, stage: TxStage) -> dict[Contract, Contract]:
     """Return the caller of each app that another app called."""
     caller_of: dict[Contract, Contract] = {}
-    for proof in tx_spell.proofs:
-        caller = tx_spell.contracts[proof.contract]
+    contracts = stage.spell.contracts
+    actions = stage.actions
+    for caller, number in actions.items():
         bundle = session.ledger.bundles.get(caller.vk)
-        facts = () if bundle is None else bundle.actions[proof.action].facts
+        facts = () if bundle is None else bundle.actions[number].facts
         for fact in facts:
             if fact.number == Name.INVOKE:
-                main_input = tx.inputs[tx_spell.inputs(caller).args[cast(int, fact.args[0])]]
-                charms = charms_at(session, main_input.outpoint)
-                caller_of |= {c: caller for c in tx_spell.contracts if c.nft in charms}
+                main_input = stage.spell.inputs(caller).args[cast(int, fact.args[0])]
+                charms = stage.prevouts[main_input].charms
+                caller_of |= {c: caller for c in contracts if c.nft in charms}
             elif fact.number == Name.CREATED and bundle is not None:
                 vk = bundle.children[cast(int, fact.args[0])]
-                spent_apps = {
-                    app for txin in tx.inputs for app in charms_at(session, txin.outpoint)
-                }
-                acting_contracts = (
-                    tx_spell.contracts[other_proof.contract] for other_proof in tx_spell.proofs
-                )
-                caller_of |= {
-                    c: caller for c in acting_contracts if c.vk == vk and c.nft not in spent_apps
-                }
+                spent_apps = {app for coin in stage.prevouts for app in coin.charms}
+                caller_of |= {c: caller for c in actions if c.vk == vk and c.nft not in spent_apps}
         for fact in (fact for fact in facts if fact.number == Name.CALL):
-            states = (charms_at(session, txin.outpoint).get(caller.nft) for txin in tx.inputs)
+            states: Iterable[Any] = (coin.charms.get(caller.nft) for coin in stage.prevouts)
             callee_ids = [s[1 + cast(int, fact.args[0])] for s in states if s and kind_of(s) == 0]
-            caller_of |= {
-                c: caller for c in tx_spell.contracts if c.token.fe.to_bytes(32) in callee_ids
-            }
+            caller_of |= {c: caller for c in contracts if c.token.fe.to_bytes(32) in callee_ids}
     return caller_of
+
+
+def find_call_stages(session: Session, tx: Tx, contracts: Sequence[Contract]) -> list[TxStage]:
+    """Return the stage of each of the sender's calls. `contracts` has their apps, in order."""
+    stages = list_stages(session.ledger, tx)
+    if len(stages) == 1:
+        return [*stages] * len(contracts)
+    stages_by_app = defaultdict[Contract, deque[TxStage]](deque)
+    for stage in stages:
+        for contract in stage.actions.keys() - find_callers(session, stage).keys():
+            stages_by_app[contract].append(stage)
+    return [stages_by_app[contract].popleft() for contract in contracts]
 
 
 @dataclass(frozen=True)
 class CallFootprint:
-    """What an action and its callees, at all depths, did in a transaction.
+    """What an action and its callees, at all depths, did in a stage.
 
     `scripts` are their guarded addresses, `tokens` their own tokens, and `payment_indices` their
     payments.
@@ -60,12 +66,10 @@ class CallFootprint:
     payment_indices: frozenset[int]
 
     @classmethod
-    def from_tx(
-        cls, session: Session, tx: Tx, tx_spell: Spell, contract: Contract
-    ) -> CallFootprint:
+    def from_stage(cls, session: Session, stage: TxStage, contract: Contract) -> CallFootprint:
         """Return the footprint of one contract's action."""
         apps = [contract]
-        caller_of = find_callers(session, tx, tx_spell)
+        caller_of = find_callers(session, stage)
         for app in apps:
             apps += [callee for callee, caller in caller_of.items() if caller == app]
         record = session.ledger.record
@@ -74,5 +78,5 @@ class CallFootprint:
             frozenset(app.nft for app in apps),
             frozenset(app.token for app in apps),
             frozenset(script for app in apps for script in record.guarded(app, network)),
-            frozenset(vout for app in apps for vout in tx_spell.inputs(app).pays),
+            frozenset(vout for app in apps for vout in stage.spell.inputs(app).pays),
         )

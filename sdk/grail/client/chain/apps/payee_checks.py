@@ -14,9 +14,11 @@ from grail.client.guards.payees import (
     AppPayment,
     check_app_payments,
     find_collected_tokens,
+    iter_adapter_risks,
     make_no_owner_error,
     report_lost_payment,
 )
+from grail.contract.compiled.adapters import looks_like_adapter
 from grail.contract.datatypes.abi.types import Leaf
 from grail.display import amount
 from grail.display.amounts import SATS_DENOMINATION
@@ -61,17 +63,25 @@ def check_payments_collectable(
         check_app_payments(label, payments, lambda: arguments, list_stored)
 
 
+def iter_payment_risks(session: Session, planned: Planned, label: str) -> Iterator[Warning]:
+    """Run `iter_adapter_risks` for a call."""
+    if any(call.outcome.way.payments for call in planned.called):
+        payments = _iter_app_payments(session, [planned, *planned.called])
+        yield from iter_adapter_risks(label, payments)
+
+
 def _iter_app_payments(session: Session, calls: Sequence[Planned | Called]) -> Iterator[AppPayment]:
     ledger = session.ledger
     labels = session.labels
     acting_apps = {call.app.contract for call in calls}
+    adapters = {call.app.contract for call in calls if looks_like_adapter(call.app.description)}
     apps = dict(find_payable_apps(ledger))
     for app in acting_apps:
         if (bundle := ledger.bundles.get(app.vk)) is not None and not bundle.receives:
             apps |= dict.fromkeys(ledger.record.guarded(app, ledger.network), app)
     scripts = {script_fe(script): script for script in apps}
     for call in calls:
-        for owner, token, units in _iter_payments(call):
+        for owner, token, units in iter_payments(call):
             if (script := scripts.get(owner)) is not None:
                 app = apps[script]
                 yield AppPayment(
@@ -82,10 +92,11 @@ def _iter_app_payments(session: Session, calls: Sequence[Planned | Called]) -> I
                     is_acting=app in acting_apps,
                     can_receive=ledger.bundles[app.vk].receives,
                     is_collected=_can_collect(ledger, app, script, token),
+                    is_adapter=app in adapters,
                 )
 
 
-def _iter_payments(call: Planned | Called) -> Iterator[tuple[int, App | None, int]]:
+def iter_payments(call: Planned | Called) -> Iterator[tuple[int, App | None, int]]:
     """Yield the owner, the token and the units of each payment. None stands for sats."""
     outcome = call.outcome
     main_fields = [outcome.value(terms) for terms in outcome.way.main_utxo_after.fields]

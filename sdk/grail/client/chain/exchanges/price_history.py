@@ -11,12 +11,19 @@ from weakref import WeakKeyDictionary
 from anyio.lowlevel import checkpoint
 
 from grail.client.async_app import AsyncDeployedApp
+from grail.client.chain.apps.main_versions import (
+    MainVersion,
+    find_main_version,
+    iter_main_versions,
+    load_main_version,
+    rewind_app,
+)
 from grail.client.chain.exchanges.markets import (
     build_current_market,
     build_market_at,
     sign_trade_prices,
 )
-from grail.client.chain.history_reader import history, iter_main_outpoints
+from grail.client.chain.history_reader import history
 from grail.client.chain.metrics.chain_source import find_call_height
 from grail.client.exchanges.market import Run, list_trading_pairs
 from grail.client.exchanges.prices import PricePoint, Prices
@@ -25,10 +32,9 @@ from grail.client.prices.trades import TradePrices, takes_prices
 from grail.client.results.app_history import AppEvent
 from grail.draft.app_call import AppOnChain
 from grail.errors import GrailError
-from grail.payments.block_state import charms_at
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
-from grail.protocol.charms.state import kind_of
+from grail.protocol.charms.stages import TxStage
 from grail.runtime.lru import Bounded
 from grail.types import Txid
 
@@ -48,7 +54,7 @@ async def compute_prices(
     """As `fetch_price_history`, for rows that the caller has read.
 
     A price may depend on other apps, such as an oracle, and by default uses their present states.
-    With `only_known`, it uses their states in the action's transaction, and is None without them.
+    With `only_known`, it uses their states in the action's stage, and is None without them.
     A signed price is always the one that stood at the action.
     """
     points = []
@@ -77,7 +83,7 @@ class PastPrices:
         cache = _price_caches.setdefault(session, Bounded(10_000))
         height = event.height or -session.ledger.height
         has_class = contract in session.known_apps.exchange_classes  # it may declare the price
-        key = contract, event.txid, height, self._only_known, has_class
+        key = contract, event.txid, event.stage, height, self._only_known, has_class
         if (entry := cache.get(key)) is None:
             entry = (self._compute_after(event),)
             cache.put(key, entry)
@@ -85,34 +91,35 @@ class PastPrices:
 
     def _compute_after(self, event: AppEvent) -> float | None:
         app = self._app
-        chain = _rewind_app(app.session, app.now(), event)
-        if chain is None:
+        session = app.session
+        version = load_main_version(session.ledger, app.contract, event.txid, event.stage)
+        if version is None:
             return None
+        stage = version.stage
+        chain = _rewind_to_block(session, app.now(), version)
         with suppress(GrailError):
-            prices = self._sign_past_prices(chain, event.txid) if self._takes_prices else None
+            prices = self._sign_past_prices(chain, stage) if self._takes_prices else None
             if self._only_known:
-                return _compute_known_price(app, chain, event, prices)
+                return _compute_known_price(app, chain, stage, prices)
             return build_market_at(app, chain, prices=prices).price
         return None
 
     @cached_property
-    def _state_numbers(self) -> dict[Txid, int]:
-        outpoints = reversed(list(iter_main_outpoints(self._app)))
-        return {outpoint.txid: number for number, outpoint in enumerate(outpoints, 1)}
+    def _state_numbers(self) -> dict[tuple[Txid, int], int]:
+        stages = [version.stage for version in iter_main_versions(self._app)]
+        return {(stage.txid, stage.index): n for n, stage in enumerate(reversed(stages), 1)}
 
-    def _sign_past_prices(self, chain: AppOnChain, txid: Txid) -> TradePrices:
+    def _sign_past_prices(self, chain: AppOnChain, stage: TxStage) -> TradePrices:
         """Sign the prices that stood at an action. None stood, if this machine has no record."""
         ledger = self._app.session.ledger
-        tx = ledger.ever_seen(txid)
-        assert tx is not None  # `_rewind_app` has read it
-        number = self._state_numbers.get(txid)
+        number = self._state_numbers.get((stage.txid, stage.index))
         changes = () if number is None else self._app.reader.prices.list_changes()
-        past = find_prices_at(changes, number or 0, find_call_height(ledger, tx))
+        past = find_prices_at(changes, number or 0, find_call_height(ledger, stage))
         return sign_trade_prices(self._app, chain, past)
 
 
 def _compute_known_price(
-    app: AsyncDeployedApp, chain: AppOnChain, event: AppEvent, prices: TradePrices | None
+    app: AsyncDeployedApp, chain: AppOnChain, stage: TxStage, prices: TradePrices | None
 ) -> float | None:
     """Return the price, unless a trial trade uses an app whose state at that time is unknown."""
     known_apps = {app.contract}
@@ -121,8 +128,8 @@ def _compute_known_price(
     def rewind_peers(parent: AppOnChain) -> AppOnChain:
         peers = dict(parent.peers)
         for index, peer in parent.peers.items():
-            if past := _rewind_app(app.session, peer, event):
-                peers[index] = rewind_peers(past)
+            if peer.pool is not None and (version := find_main_version(stage, peer.contract)):
+                peers[index] = rewind_peers(_rewind_to_block(app.session, peer, version))
                 known_apps.add(peer.contract)
         return replace(parent, peers=peers, waiting=())
 
@@ -137,18 +144,8 @@ def _compute_known_price(
     return price if used_apps <= known_apps else None
 
 
-def _rewind_app(session: Session, chain: AppOnChain, event: AppEvent) -> AppOnChain | None:
-    """Return an app as the event's transaction left it; None if it did not use the app."""
-    tx = session.ledger.ever_seen(event.txid)
-    if tx is None or chain.pool is None:
-        return None
-    context = chain.context
-    if event.height is not None:
-        context = replace(context, height=event.height + 1)
-    for vout, output in enumerate(tx.outputs):
-        outpoint = tx.outpoint(vout)
-        charms = charms_at(session, outpoint)
-        if kind_of(charms.get(chain.contract.nft)) == 0:
-            main_utxo = replace(chain.pool, outpoint=outpoint, output=output, charms=charms)
-            return replace(chain, pool=main_utxo, context=context)
-    return None
+def _rewind_to_block(session: Session, chain: AppOnChain, version: MainVersion) -> AppOnChain:
+    """As `rewind_app`, and also at the height after the version's block."""
+    if (height := session.ledger.confirmed_at(version.txid)) is not None:
+        chain = replace(chain, context=replace(chain.context, height=height + 1))
+    return rewind_app(session, chain, version)

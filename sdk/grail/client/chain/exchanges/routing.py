@@ -37,7 +37,7 @@ from grail.client.exchanges.swap_order import Order, describe_last_quote
 from grail.client.exchanges.trade_fees import TradeFee, report_trade_fee
 from grail.client.guards.name_clashes import AppWarning
 from grail.client.guards.repeats import check_repeated_swap
-from grail.client.together.checks import check_apps_fit_one_tx
+from grail.client.together.checks import check_path_fits_one_swap
 from grail.client.together.linked import Source
 from grail.client.together.receipts import SwapReceipt, TogetherReceipt
 from grail.client.together.routes import (
@@ -141,7 +141,7 @@ async def quote_route_through(
     labels = session.labels
     size, buying = read_size(units, buy, ROUTE_EXAMPLE)
     apps = [await find_exchange(session, pool) for pool in read_pools(labels, pools)]
-    check_apps_fit_one_tx(apps)
+    check_path_fits_one_swap(apps)
     markets = [*map(snapshot_market, apps)]
     hops = build_hops(markets, labels.token(give), read_output_tokens(labels, get))
 
@@ -178,7 +178,7 @@ async def swap_along(wallet: Payer, order: Order, options: SendOptions) -> SwapR
     session = wallet.session
     labels = wallet.labels
     apps = [await find_exchange(session, pool) for pool in order.pools]
-    check_apps_fit_one_tx(apps)
+    check_path_fits_one_swap(apps)
     apps_with_classes = [*map(attach_known_class, apps)]
 
     def load_markets() -> list[Quotes]:

@@ -2,16 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import replace
+from itertools import chain
+from pathlib import Path
 
 import anyio
 
+from grail.apps.exchange.adapter import make_adapter_class
 from grail.apps.orders.rules import make_desk_class
 from grail.apps.shipped import network_apps
+from grail.client.chain.adapters import find_exchange_class
 from grail.client.chain.app_reader import AppReader
-from grail.client.chain.apps import children, local_trust, lookalikes, related_apps
+from grail.client.chain.apps import children, known_adapters, local_trust, lookalikes, related_apps
+from grail.client.chain.apps.program_classes import list_exchange_classes_named
+from grail.client.chain.find_app import find_app
 from grail.client.chain.orders.async_desk import AsyncOrderDesk
+from grail.client.guards.leaf_values import iter_field_leaves
 from grail.client.keys import folder
 from grail.client.keys.verifying import PUBLIC_SEED_LABEL, Folders, VerifiedApp, VerifiedMember
 from grail.client.maps.first_entries import find_deploy_maps, replace_first_entries
@@ -23,9 +31,11 @@ from grail.contract.circuits.ceremony.keys import Keys
 from grail.contract.circuits.compiler import CompiledApp
 from grail.contract.circuits.keys.key_file import has_seeded_keys
 from grail.contract.compiled.description import Description
+from grail.contract.datatypes.abi.scalars import EXCHANGE
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.contract.pooled_app import PooledApp
-from grail.errors import CeremonyInvalid, Incorrect, InvalidInput, Unavailable
+from grail.draft.app_call import AppOnChain
+from grail.errors import CeremonyInvalid, GrailError, Incorrect, InvalidInput, Unavailable
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.protocol.charms.bundle import Bundle
@@ -80,9 +90,39 @@ async def verify_app(
         raise _make_mismatch_error(problem)
     if is_desk(descriptions[contract.vk]):
         await AsyncOrderDesk.open(session, contract)  # raises unless it has its exchange's tokens
+    members += await _verify_adapters(session, name, on_chain, verifier)
     for vk in descriptions:
         local_trust.record_verified(session, vk)
     return VerifiedApp(tuple(members))
+
+
+async def _verify_adapters(
+    session: Session, name: str, app: AppOnChain, verifier: _FamilyVerifier
+) -> list[VerifiedMember]:
+    """Check the adapters in an app's fields, if this program has their exchanges' classes."""
+    members = []
+    for leaf in iter_field_leaves(app.description.main_utxo, app.pool_fields):
+        token = session.ledger.token(leaf.number or 0) if leaf.type is EXCHANGE else None
+        if token is None:
+            continue
+        adapter = token.contract
+        deployed = await related_apps.fetch_description(session, adapter, with_bundle=True)
+        exchange = known_adapters.find_adapted_exchange(session, adapter)
+        if deployed is None or exchange is None:
+            continue
+        if (exchange_class := await find_exchange_class(await find_app(session, exchange))) is None:
+            continue
+        path = f"{name}.{leaf.path}"
+        adapter_class = make_adapter_class(exchange_class)
+        members.append(
+            await anyio.to_thread.run_sync(verifier.verify_adapter, path, adapter_class, deployed)
+        )
+        for problem in lookalikes.find_false_identity_fields(
+            path, AppReader(session, deployed, adapter).now()
+        ):
+            raise _make_mismatch_error(problem)
+        known_adapters.record_adapter_vk(session, exchange.vk, adapter.vk)
+    return members
 
 
 class _FamilyVerifier:
@@ -126,6 +166,27 @@ class _FamilyVerifier:
             f"from {source}"
         )
 
+    def verify_adapter(
+        self, name: str, adapter: type[MainUtxo], deployed: Description
+    ) -> VerifiedMember:
+        """Raise `Incorrect` unless an adapter has its class's rules, and the folders' keys."""
+        bundle = deployed.compiled.bundle
+        expected = describe(adapter).compiled
+        ceremonies = (self._verify_matching_folders(app, []) for app in (self._app, adapter))
+        sources: Iterable[Keys | None] = chain(*ceremonies) if self._folders else [None]
+        for keys in sources:
+            with suppress(GrailError, KeyError):  # a ceremony may lack this adapter
+                keyed_app = (
+                    expected if keys is None else folder.attach_verified_keys(expected, keys)
+                )
+                if keyed_app.vk == bundle.vk:
+                    return VerifiedMember(name, "adapter", expected.name, bundle.vk, keys)
+        source = "the folders that were passed" if self._folders else PUBLIC_SEED_LABEL
+        raise _make_mismatch_error(
+            f"{name} does not have the rules of a {expected.name} with keys from {source}, so it "
+            "could keep all that a trade gets above its min_out"
+        )
+
     def _find_ceremonies(self, name: str, member: FamilyMember) -> list[Keys]:
         """Return the ceremonies for a member's class. Children and minters share their app's."""
         while member.parent is not None and member.role is not Role.CALLEE:
@@ -154,11 +215,20 @@ class _FamilyVerifier:
             groups.append(network_apps())
         for path, apps in ((path, apps) for path in self._folders for apps in groups):
             try:
+                apps = [*apps, *_compile_listed_adapters(path, apps)]  # noqa: PLW2901
                 layout.load_manifest(path, layout.list_circuits(apps))
             except (InvalidInput, CeremonyInvalid) as exc:
                 errors.append(str(exc.args[0]))
             else:
                 yield verify(path, apps, progress=True)
+
+
+def _compile_listed_adapters(path: Path, others: Sequence[CompiledApp]) -> Iterator[CompiledApp]:
+    """Yield the adapters that a ceremony has besides these apps. Only its manifest names them."""
+    for name in sorted(layout.read_manifest(path).apps.keys() - {app.name for app in others}):
+        if name.endswith("Adapter"):
+            for exchange in list_exchange_classes_named(name.removesuffix("Adapter"))[:1]:
+                yield describe(make_adapter_class(exchange)).compiled
 
 
 def compile_ceremony_apps(apps: Sequence[type[MainUtxo]]) -> list[CompiledApp]:

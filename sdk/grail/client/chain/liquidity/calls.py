@@ -21,7 +21,7 @@ from grail.client.chain.apps import related_apps
 from grail.client.chain.exchanges.known_classes import attach_known_class, record_handle_classes
 from grail.client.chain.exchanges.markets import find_exchange
 from grail.client.chain.liquidity.providers import read_provider
-from grail.client.chain.max_amount.whole_balance import WholeBalance
+from grail.client.chain.max_amount.whole_balance import QUOTE_INTENT, WholeBalance
 from grail.client.guards.first_quote import FirstQuoteLimit, check_action
 from grail.client.guards.trade_limits import NEXT_BLOCK_HINT, Quoted
 from grail.client.liquidity.arguments import (
@@ -57,6 +57,7 @@ from grail.errors import (
     ChainFull,
     GrailError,
     InsufficientFunds,
+    InvalidInput,
     LimitMissed,
     Refused,
 )
@@ -133,28 +134,36 @@ async def open_pool(wallet: Payer, pool: Pool) -> AsyncDeployedApp:
 
 async def _quote(wallet: Payer, pool: Pool, request: Request) -> LiquidityQuote:
     check_amount_types(request)
-    call = _Call(wallet, await open_pool(wallet, pool), request)
-    return await run_yielding(quote_request(call.read_provider(), request))
+    call = _Call(wallet, await open_pool(wallet, pool), request, QUOTE_INTENT)
+    try:
+        return await run_yielding(quote_request(call.read_provider(), request))
+    except (InsufficientFunds, InvalidInput):
+        for balance in call.balances.values():
+            if not balance.initial_units and balance.describe_remainder():
+                balance.measure()  # its error says why "max" cannot spend these coins now
+        raise
 
 
-def plan_first_quote(  # noqa: PLR0917 -- all but the last two may be bound
-    app: AsyncDeployedApp,
-    chain: AppOnChain,
+def read_confirmed_provider(
+    app: AsyncDeployedApp, chain: AppOnChain, read_provider_at: Callable[..., Provider]
+) -> Provider | None:
+    """Return `read_provider_at` before others' unconfirmed calls; None if there are none."""
+    if (main_utxo := app.pool_in_block()) is None:
+        return None
+    rewound = related_apps.rewind_to_confirmed(app.session, chain)
+    return read_provider_at(chain=replace(rewound, pool=main_utxo))
+
+
+def plan_first_quote(
     provider: Provider,
-    read_provider_at: Callable[..., Provider],
+    read_confirmed: Callable[[], Provider | None],
     request: Request,
     limits: Limits,
 ) -> Steps[LiquidityQuote]:
-    """As `plan_request`, but also compare with the pool before others' unconfirmed calls.
-
-    `provider` is the result of `read_provider_at(chain=chain)`.
-    """
+    """As `plan_request`, but also compare with the pool before others' unconfirmed calls."""
     slippage = max(limits.choose_slippage(provider, request), JUST_MOVED)
-    earlier_provider = None
     is_limited = request.what != COLLECT and slippage < PER_WHOLE
-    if is_limited and (main_utxo := app.pool_in_block()) is not None:
-        rewound = related_apps.rewind_to_confirmed(app.session, chain)
-        earlier_provider = read_provider_at(chain=replace(rewound, pool=main_utxo))
+    earlier_provider = read_confirmed() if is_limited else None
     quote = yield from plan_request(provider, request, limits)
     earlier = None
     if earlier_provider is not None:
@@ -247,11 +256,8 @@ class _Call:
             quote = yield from plan_without_guards(provider, self.request)
             self.limits.check_min_out(provider, quote.terms)
             return quote
-        return (
-            yield from plan_first_quote(
-                self.app, chain, provider, self.read_provider, self.request, self.limits
-            )
-        )
+        read_confirmed = partial(read_confirmed_provider, self.app, chain, self.read_provider)
+        return (yield from plan_first_quote(provider, read_confirmed, self.request, self.limits))
 
     def _has_attempt_at(self, chain: AppOnChain) -> bool:
         """Whether a stored transaction of this call spends the pool's current main UTXO."""

@@ -11,9 +11,9 @@ from itertools import pairwise
 from typing import TYPE_CHECKING
 
 from grail.apps.pool.rules import Pool
-from grail.client.app_results import find_spent_coins
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.app_reader import AppReader
+from grail.client.chain.apps.main_versions import MainVersion, iter_main_versions, rewind_app
 from grail.client.chain.exchanges.known_classes import attach_known_class
 from grail.client.chain.exchanges.markets import (
     apply_outcome,
@@ -21,8 +21,8 @@ from grail.client.chain.exchanges.markets import (
     draft_on_credit,
     snapshot_chain,
 )
-from grail.client.chain.history_reader import iter_main_outpoints
 from grail.client.chain.metrics.chain_state import count_shares, find_program
+from grail.client.chain.together.after_steps import split_earlier_steps
 from grail.client.exchanges.class_trades import can_quote_by_class
 from grail.client.liquidity.declarations import PoolRules, read_pool_rules
 from grail.client.liquidity.provider import (
@@ -33,16 +33,14 @@ from grail.client.liquidity.provider import (
     ReferencePrice,
 )
 from grail.client.liquidity.runners import ClassRunner, Flows, Runner, index_coins
+from grail.client.together.liquidity_steps import add_earlier_steps
 from grail.contract.compiled.description import Method
 from grail.contract.execution.debug.chain_context import read_main_utxo, to_plain_coin
 from grail.contract.execution.plain.coins import Coin as PlainCoin
 from grail.contract.language.liquidity_actions import LiquidityActions
 from grail.draft.app_call import AppOnChain, Asked, Planned
 from grail.errors import GrailError, InvalidInput
-from grail.payments.block_state import charms_at
 from grail.protocol.charms.app import App, script_fe
-from grail.types import OutPoint
-from grail.wallet.coins import Coin
 
 if TYPE_CHECKING:
     from grail.contract.execution.plain.app import PlainApp
@@ -103,11 +101,14 @@ def read_provider(
 ) -> Provider:
     """Return the owner of a script at the last refresh, or at `chain`. Raises `InvalidInput`.
 
-    Later refreshes do not change the result, so its trial runs may pause.
+    Later refreshes do not change the result, so its trial runs may pause. `app` may show the pool
+    after a block's earlier steps.
     """
     rules = _read_rules(app)
-    app = attach_known_class(app)
-    chain = chain or app.now()
+    shown_app = app
+    app_at_start, earlier_plans = split_earlier_steps(app)
+    app = attach_known_class(app_at_start)
+    chain = chain or (shown_app if earlier_plans else app).now()
     plain = app.description.python
     runner: Runner
     if plain is not None and (rules.declared.positions or can_quote_by_class(plain)):
@@ -115,7 +116,7 @@ def read_provider(
         program = find_program(app)
         assert market.source is not None
         assert program is not None
-        coins = _list_coins(app, chain, plain) if len(app.description.coins) > 1 else []
+        coins = _list_coins(shown_app, chain, plain) if len(app.description.coins) > 1 else []
         state = market.source.read_state()
         runner = ClassRunner(plain, program.view_app, state, index_coins(coins))
     else:
@@ -123,26 +124,30 @@ def read_provider(
         market = build_market_at(app, chain, script)
         runner = CircuitRunner(chain, script)
     sender = script_fe(script)
-    return Provider(
+    gained_shares = sum(plan.flows.get(app.contract.token, 0) for plan in earlier_plans)
+    provider = Provider(
         market=market,
         description=app.description,
         rules=rules,
         runner=runner,
         labels=app.labels,
         sender=sender,
-        shares=0 if rules.declared.positions else count_shares(app, sender),
+        shares=0 if rules.declared.positions else count_shares(app, sender) + gained_shares,
         count_spendable=count_spendable,
         find_deploy=lambda: None if plain is None else find_deploy(app, plain),
         find_reference_price=partial(_find_earlier_price, app, script),
     )
+    if not earlier_plans:
+        return provider
+    return add_earlier_steps(provider, partial(read_provider, app_at_start, script))
 
 
 def _find_earlier_price(app: AsyncDeployedApp, script: bytes) -> ReferencePrice | None:
     """Return the pool's price before the first call of another wallet in `RECENT_BLOCKS`."""
     for before, after in _list_recent_moves(app):
-        if script not in _list_payers(app, after):
+        if script not in _list_payers(after):
             with suppress(GrailError):
-                chain = replace(app.now(), pool=_read_coin(app, before))
+                chain = rewind_app(app.session, app.now(), before)
                 if price := build_market_at(app, chain).price:
                     return ReferencePrice(price)
     return None
@@ -154,37 +159,28 @@ def list_recent_calls(app: AppReader, plain: PlainApp) -> list[RecentCall]:
     return [
         RecentCall(
             ledger.confirmed_at(after.txid) or ledger.height + 1,
-            {*map(script_fe, _list_payers(app, after))},
-            read_main_utxo(replace(app.now(), pool=_read_coin(app, before)), plain),
+            {*map(script_fe, _list_payers(after))},
+            read_main_utxo(rewind_app(app.session, app.now(), before), plain),
         )
         for before, after in _list_recent_moves(app)
     ]
 
 
-def _list_recent_moves(app: AppReader) -> list[tuple[OutPoint, OutPoint]]:
+def _list_recent_moves(app: AppReader) -> list[tuple[MainVersion, MainVersion]]:
     """Return the main UTXO before and after each call in `RECENT_BLOCKS`, the oldest first."""
     ledger = app.session.ledger
-    outpoints = []
-    for outpoint in iter_main_outpoints(app):
-        outpoints.append(outpoint)
-        height = ledger.confirmed_at(outpoint.txid)
+    versions = []
+    for version in iter_main_versions(app):
+        versions.append(version)
+        height = ledger.confirmed_at(version.txid)
         if height is not None and height <= ledger.height - RECENT_BLOCKS:
             break
-    return list(pairwise(reversed(outpoints)))
+    return list(pairwise(reversed(versions)))
 
 
-def _read_coin(app: AppReader, outpoint: OutPoint) -> Coin:
-    """Return a main UTXO of `iter_main_outpoints`, which has read its transaction."""
-    tx = app.session.ledger.ever_seen(outpoint.txid)
-    assert tx is not None
-    return Coin(outpoint, tx.outputs[outpoint.vout], charms_at(app.session, outpoint))
-
-
-def _list_payers(app: AppReader, outpoint: OutPoint) -> set[bytes]:
-    """Return the scripts whose coins were spent to create a main UTXO."""
-    tx = app.session.ledger.ever_seen(outpoint.txid)
-    assert tx is not None
-    return {coin.output.script for coin in find_spent_coins(app.session, tx).values()}
+def _list_payers(version: MainVersion) -> set[bytes]:
+    """Return the scripts whose coins were spent to create a main UTXO. A purse has none."""
+    return {coin.script for coin in version.stage.prevouts if coin.script}
 
 
 def _list_coins(app: AppReader, chain: AppOnChain, plain: PlainApp) -> list[PlainCoin]:
@@ -198,9 +194,9 @@ def _list_coins(app: AppReader, chain: AppOnChain, plain: PlainApp) -> list[Plai
 
 def find_deploy(app: AppReader, plain: PlainApp) -> Deploy:
     """Return the deploy of an app with the class `plain`. This walks through its whole history."""
-    [outpoint] = deque(iter_main_outpoints(app), maxlen=1)
-    main_utxo = read_main_utxo(replace(app.now(), pool=_read_coin(app, outpoint)), plain)
-    return Deploy(main_utxo, {*map(script_fe, _list_payers(app, outpoint))})
+    [version] = deque(iter_main_versions(app), maxlen=1)
+    main_utxo = read_main_utxo(rewind_app(app.session, app.now(), version), plain)
+    return Deploy(main_utxo, {*map(script_fe, _list_payers(version))})
 
 
 async def fetch_liquidity_chart(

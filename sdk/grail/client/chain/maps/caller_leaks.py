@@ -24,11 +24,16 @@ from grail.protocol.charms.app import script_fe
 from grail.types import OutPoint, Txid
 
 
-def read_private_call(session: Session, planned: Planned, what: str) -> PrivateCall | None:
-    """Return what a planned transaction shows of a private call, or None for any other call."""
+def read_private_call(
+    session: Session, planned: Planned, what: str, *, any_note: bool = False
+) -> PrivateCall | None:
+    """Return what a planned transaction shows of a private call, or None for any other call.
+
+    With `any_note`, each call counts that takes a note and ignores its sender.
+    """
     description = planned.app.description
     caller = classify_outcome(description, planned.asked.method, planned.outcome)
-    if not caller.is_private:
+    if not (caller.is_private or (any_note and caller.has_note)):
         return None
     return PrivateCall(
         caller,

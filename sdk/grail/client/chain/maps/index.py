@@ -7,8 +7,9 @@ file is a cache. It names a coin of the pool, whose txid fixes all earlier state
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from itertools import pairwise
 from typing import Any
 from weakref import WeakKeyDictionary
 
@@ -22,7 +23,8 @@ from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.protocol.charms.state import kind_of
 from grail.storage.store import APPS
-from grail.types import OutPoint
+from grail.types import OutPoint, Txid
+from grail.wallet.tx_stages import list_stages
 
 SAVE_RATIO = 16
 """The index is saved when the writes since the last saving are 1 in this many of its entries. So
@@ -74,6 +76,17 @@ class MapIndex:
             raise
         return self._trees
 
+    def move_before_stage(self, session: Session, txid: Txid, stage: int) -> Sequence[Tree]:
+        """As `move_to`, for the maps that a stage of a transaction finds."""
+        spent = self._find_previous_outpoint(session, OutPoint(txid, 0))
+        trees = {tree.shape.name: tree for tree in self.move_to(session, spent)}
+        if spent is not None:  # these writes get no checkpoint, so the next move undoes them
+            passed_states = self._list_passed_states(session, txid, stage)
+            for before, after in pairwise([self._read_state(session, spent), *passed_states]):
+                if after != before:
+                    self._apply_journal(trees, after)
+        return self._trees
+
     def _replay_writes(self, session: Session, coins: Sequence[OutPoint]) -> None:
         trees = {tree.shape.name: tree for tree in self._trees}
         confirmed = (c for c in reversed(coins) if session.ledger.confirmed_at(c.txid) is not None)
@@ -82,13 +95,12 @@ class MapIndex:
         state = None if start is None else self._read_state(session, start)
         for coin in coins:
             previous_state, state = state, self._read_state(session, coin)
-            # Another app's read repeats the state with its journal. Applied again, the writes could
-            # move keys to other slots. An action with an equal state has equal roots too.
-            for shape, row in () if state == previous_state else self._journal.read(state):
-                if isinstance(shape, MapShape):
-                    key_count = len(shape.keys)
-                    trees[shape.name].put(row[:key_count], row[key_count:])
-                    self._unsaved_writes += 1
+            states = previous_state, *self._list_passed_states(session, coin.txid), state
+            for before, after in pairwise(states):
+                # Another app's read repeats the state with its journal. Applied again, the writes
+                # could move keys to other slots. An action with an equal state has equal roots too.
+                if after is not None and after != before:
+                    self._apply_journal(trees, after)
             # A later write could cover up an entry that the deployer has hidden in a first root.
             is_first = next(reversed(self._checkpoints)) is None
             if is_first or coin in (last_confirmed, coins[-1]):
@@ -98,6 +110,30 @@ class MapIndex:
             self._checkpoints[coin] = [tree.mark for tree in self._trees]
             if coin == last_confirmed:
                 self._save_if_due(session, coin)
+
+    def _apply_journal(self, trees: Mapping[str, Tree], state: list[Any]) -> None:
+        for shape, row in self._journal.read(state):
+            if isinstance(shape, MapShape):
+                key_count = len(shape.keys)
+                trees[shape.name].put(row[:key_count], row[key_count:])
+                self._unsaved_writes += 1
+
+    def _list_passed_states(
+        self, session: Session, txid: Txid, stage_count: int | None = None
+    ) -> list[list[Any]]:
+        """Return the main UTXO's states that a transaction's stages pass on: all, or the first.
+
+        Each action replaces the journal, so the writes of earlier stages are only in these.
+        """
+        if (tx := session.ledger.ever_seen(txid)) is None:
+            raise self._make_missing_history_error()
+        states = (
+            charms.get(self._contract.nft)
+            for stage in list_stages(session.ledger, tx)[:stage_count]
+            for outpoint, charms in zip(stage.outpoints, stage.spell.outs, strict=True)
+            if outpoint.txid != txid
+        )
+        return [state for state in states if state is not None and kind_of(state) == 0]
 
     def _read_state(self, session: Session, coin: OutPoint) -> list[Any]:
         state: list[Any] | None = charms_at(session, coin).get(self._contract.nft)
@@ -174,11 +210,24 @@ def load_trees_at(
     session: Session, description: Description, contract: Contract, outpoint: OutPoint | None
 ) -> Sequence[Tree]:
     """Return an app's maps at an outpoint of its main UTXO. See `MapIndex.move_to`."""
+    index = _open_index(session, description, contract)
+    return () if index is None else index.move_to(session, outpoint)
+
+
+def load_trees_before_stage(
+    session: Session, description: Description, contract: Contract, txid: Txid, stage: int
+) -> Sequence[Tree]:
+    """Return an app's maps as a stage finds them. That stage, or a later one, must use the app."""
+    index = _open_index(session, description, contract)
+    return () if index is None else index.move_before_stage(session, txid, stage)
+
+
+def _open_index(session: Session, description: Description, contract: Contract) -> MapIndex | None:
     if description.journal is None or not description.journal.maps:
-        return ()
+        return None
     # before a deployment, different apps have the same placeholder as their contract
     indexes = _indexes.setdefault(session, {})
     key = (contract, description.compiled.vk)
     if key not in indexes:
         indexes[key] = MapIndex(description, contract)
-    return indexes[key].move_to(session, outpoint)
+    return indexes[key]

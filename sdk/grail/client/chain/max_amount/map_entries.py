@@ -10,9 +10,9 @@ from grail.client.max_amount.remainders import describe_entries
 from grail.display.key_figures import abbreviate_id
 from grail.errors import GrailError
 from grail.payments.session import Session
-from grail.protocol.charms import spell
 from grail.protocol.charms.app import Contract, script_fe
 from grail.wallet.ledger import Ledger
+from grail.wallet.tx_stages import list_stages
 
 
 async def list_map_entries(session: Session, script: bytes) -> list[str]:
@@ -45,5 +45,6 @@ def _iter_called_apps(ledger: Ledger, script: bytes) -> Iterator[Contract]:
             for txin in tx.inputs
             if (parent := ledger.ever_seen(txin.outpoint.txid)) is not None
         )
-        if script in spent_scripts and (tx_spell := spell.readable(tx)) is not None:
-            yield from tx_spell.contracts
+        if script in spent_scripts:
+            for stage in list_stages(ledger, tx):
+                yield from stage.spell.contracts

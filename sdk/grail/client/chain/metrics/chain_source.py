@@ -6,13 +6,11 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import cached_property
 from typing import Any
 
-from grail.bitcoin.tx import Tx
 from grail.calls.sync_calls import Portal, read_only
 from grail.client.app_coins import CoinView, CoinViews
-from grail.client.app_results import find_spent_coins
 from grail.client.arguments.app_arguments import CoinHandle
 from grail.client.async_app import AsyncDeployedApp
-from grail.client.chain.history_reader import iter_main_outpoints
+from grail.client.chain.apps.main_versions import iter_main_versions
 from grail.client.chain.liquidity.providers import read_provider
 from grail.client.chain.metrics.chain_state import (
     count_shares,
@@ -32,20 +30,20 @@ from grail.contract.execution.debug.chain_context import to_plain_coin
 from grail.contract.execution.plain.coins import Coin
 from grail.draft.app_call import Asked
 from grail.errors import InvalidInput
-from grail.payments.block_state import charms_at
 from grail.payments.call_tags import get_lock_height
-from grail.protocol.charms import spell
 from grail.protocol.charms.app import script_fe
+from grail.protocol.charms.stages import TxStage
 from grail.protocol.charms.state import kind_of
 from grail.wallet.coins import Coin as Utxo
 from grail.wallet.ledger import Ledger
+from grail.wallet.tx_stages import list_made_coins, list_spent_coins
 
 
-def find_call_height(ledger: Ledger, tx: Tx) -> int:
+def find_call_height(ledger: Ledger, stage: TxStage) -> int:
     """Return `tx.height` of a past call; without a lock time, the block before its own."""
-    confirmed_at = ledger.confirmed_at(tx.txid)
+    confirmed_at = ledger.confirmed_at(stage.txid)
     tip = ledger.height if confirmed_at is None else confirmed_at - 1
-    return min(get_lock_height(tx) or tip, tip)
+    return min(get_lock_height(stage.tx) or tip, tip)
 
 
 class ChainSource(MetricSource):
@@ -121,37 +119,34 @@ class ChainSource(MetricSource):
         return read_provider(self._app, next(each for each in scripts if script_fe(each) == owner))
 
     def iter_past_actions(self) -> Iterator[PastAction]:
-        """Yield the app's transactions, the newest first."""
-        session = self._app.session
-        outpoints = list(iter_main_outpoints(self._app))
-        for age, outpoint in enumerate(outpoints):
-            tx = session.ledger.ever_seen(outpoint.txid)
-            assert tx is not None  # `iter_main_outpoints` has read it
-            main_utxo, *coins = self._select_own(
-                Utxo(tx.outpoint(vout), output, charms_at(session, tx.outpoint(vout)))
-                for vout, output in enumerate(tx.outputs)
-            )
-            taken = self._select_own(find_spent_coins(session, tx).values())[1:]
+        """Yield the app's actions, and other apps' reads of it, the newest first."""
+        ledger = self._app.session.ledger
+        stages = [version.stage for version in iter_main_versions(self._app)]
+        for age, stage in enumerate(stages):
+            main_utxo, *coins = self._select_own(list_made_coins(stage))
+            taken = self._select_own(list_spent_coins(stage))[1:]
             undo: dict[CoinKey, Coin | None] = dict.fromkeys(map(get_coin_key, coins))
             undo.update({get_coin_key(coin): coin for coin in taken})
-            height = find_call_height(session.ledger, tx)
-            moment = Moment(height, self._find_action(tx), main_utxo, coins, txid=outpoint.txid)
-            moment.action_block = session.ledger.confirmed_at(tx.txid) or 0
-            yield PastAction(len(outpoints) - age, moment, undo)
+            moment = Moment(
+                find_call_height(ledger, stage),
+                self._find_action(stage),
+                main_utxo,
+                coins,
+                txid=stage.txid,
+                action_block=ledger.confirmed_at(stage.txid) or 0,
+                stage=stage.index,
+            )
+            yield PastAction(len(stages) - age, moment, undo)
 
     def _select_own(self, utxos: Iterable[Utxo]) -> list[Coin]:
         return sorted(
             self._to_plain(utxo) for utxo in utxos if self._app.contract.nft in utxo.charms
         )
 
-    def _find_action(self, tx: Tx) -> str:
-        tx_spell = spell.parse(tx)
-        assert tx_spell is not None  # every action has one
-        actions = self._app.description.compiled.bundle.actions
-        for proof in tx_spell.proofs:
-            if tx_spell.contracts[proof.contract] == self._app.contract:
-                return actions[proof.action].name.partition(".")[0]
-        return "read"  # by another app
+    def _find_action(self, stage: TxStage) -> str:
+        if (number := stage.actions.get(self._app.contract)) is None:
+            return "read"  # by another app
+        return self._app.description.compiled.bundle.actions[number].name.partition(".")[0]
 
 
 def open_handle_metrics(app: AsyncDeployedApp, portal: Portal) -> HandleMetrics:

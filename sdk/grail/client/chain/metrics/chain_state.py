@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from importlib import import_module
+from itertools import takewhile
 from typing import TYPE_CHECKING, cast
 
 from grail.client.arguments.app_arguments import CoinHandle
@@ -88,9 +89,12 @@ def count_shares(app: AppReader, owner: int) -> int:
 
 
 def capture_changes(
-    app: AppReader, planned: Planned, txid: Txid | None = None
+    app: AppReader, planned: Planned, txid: Txid | None = None, steps: Sequence[Planned] = ()
 ) -> LazyChanges | None:
-    """Keep the states around a call, which has a `txid` once it is sent. No metric runs yet."""
+    """Keep the states around a call, which has a `txid` once it is sent. No metric runs yet.
+
+    If the call is a step of a block, `steps` has all plans of that block.
+    """
     if planned.app.pool is None or find_metric_class(app) is None:
         return None
     program = cast(MetricProgram, find_program(app))
@@ -105,10 +109,13 @@ def capture_changes(
     before.prices = read_call_prices(app.reader.prices, planned.asked.method, get_parts)
     if any(Subject.SHARES in spec.roles.values() for spec in specs.values()):
         shares = count_shares(app, sender)
-        gained_shares = planned.flows.get(app.contract.token, 0)
+        token = app.contract.token
+        gained_shares = planned.flows.get(token, 0)
         if txid is not None and app.session.ledger.ever_seen(txid) is not None:
-            shares -= gained_shares
-        if min(shares, shares + gained_shares) >= 0:  # else another step of `together` moves them
+            shares -= sum(step.flows.get(token, 0) for step in steps or [planned])
+        earlier_steps = takewhile(lambda step: step is not planned, steps)
+        shares += sum(step.flows.get(token, 0) for step in earlier_steps)
+        if min(shares, shares + gained_shares) >= 0:  # else a later step provides them
             before.shares = {sender: shares}
     after = _apply_call(app, planned, before)
     evaluator = Evaluator(app.reader, app.contract.token.fe, specs, program.run)

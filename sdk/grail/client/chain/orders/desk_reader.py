@@ -23,10 +23,10 @@ from grail.payments.block_state import charms_at
 from grail.payments.desk_choice import make_inverted_price_path
 from grail.payments.receipt import Receipt, txid_of
 from grail.payments.session import Session
-from grail.protocol.charms import spell
 from grail.protocol.charms.app import script_fe
 from grail.types import OutPoint, Txid
 from grail.wallet.names import Labels
+from grail.wallet.tx_stages import list_accepted_stages
 
 
 class ChainDeskReader(DeskReader):
@@ -183,16 +183,16 @@ class ChainDeskReader(DeskReader):
         desk = self.app.contract
         if (txid := ledger.spender(order.handle)) is None:
             return order
-        verdict = ledger.verdict(txid)
-        # An owner's take-back may have any spell. Only a correct one can carry the desk's state.
-        is_action = verdict and any(desk.nft in (charms or ()) for charms in verdict.charms)
-        if verdict and is_action and (call := spell.parse(verdict.tx)) and desk in call.x:
-            for row in call.x[desk].rows:
-                if verdict.tx.inputs[row.input].outpoint == order.handle:
-                    [number] = (p.action for p in call.proofs if call.contracts[p.contract] == desk)
+        tx = ledger.ever_seen(txid)
+        # An owner's take-back may have any spell. Only a correct one can have an action.
+        for stage in list_accepted_stages(ledger, tx) if tx else ():
+            number = stage.actions.get(desk)
+            for row in stage.spell.inputs(desk).rows:
+                if number is not None and stage.tx.inputs[row.input].outpoint == order.handle:
                     action = self.app.description.compiled.bundle.actions[number]
                     state = STATES_BY_ACTION[action.name.partition(".")[0]]
-                    payout = call.outs[row.output].get(self.pair[1 - order.direction.side], 0)
+                    token_out = self.pair[1 - order.direction.side]
+                    payout = stage.spell.outs[row.output].get(token_out, 0)
                     return replace(order, state=state, amount_out=payout * (state == "filled"))
         return replace(order, state="taken back")
 

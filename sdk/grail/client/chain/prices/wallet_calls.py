@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+from grail.runtime.lazy_imports import NON_STANDARD_MODULES
+
+__lazy_modules__ = NON_STANDARD_MODULES
+
+from grail.client.chain.apps.main_versions import iter_main_versions
 from grail.client.chain.apps.wallet_messages import require_deployed_app
-from grail.client.chain.history_reader import iter_main_outpoints
 from grail.client.chain.prices.feeds import TEACHER
 from grail.client.prices.records import PriceChange, encode_changes, make_file_name
 from grail.payments.send import Payer
@@ -25,7 +29,7 @@ async def set_price(self: Payer, app: object, *prices: str) -> None:
     feed = deployed.reader.prices
     session = self.session
     await session.refresh()
-    actions = sum(1 for _ in iter_main_outpoints(deployed))
+    actions = sum(1 for _ in iter_main_versions(deployed))
     height = session.ledger.height
     with session.store.locked():
         standing = feed.plan_change(self.account.name, prices)

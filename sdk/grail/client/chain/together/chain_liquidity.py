@@ -8,13 +8,18 @@ from dataclasses import replace
 from functools import partial
 
 from grail.bitcoin.tx import Tx
-from grail.client.app_results import compute_sender_gains
+from grail.client.app_results import find_spent_coins
 from grail.client.arguments.app_arguments import Arguments
 from grail.client.async_app import AsyncDeployedApp
-from grail.client.chain.liquidity.calls import check_planned_flows, plan_first_quote
+from grail.client.chain.liquidity.calls import (
+    check_planned_flows,
+    plan_first_quote,
+    read_confirmed_provider,
+)
 from grail.client.chain.liquidity.providers import read_provider
+from grail.client.chain.together.after_steps import show_after_steps, split_earlier_steps
 from grail.client.chain.together.repeated_calls import iter_app_states_before
-from grail.client.chain.together.steps import Step
+from grail.client.chain.together.steps import Step, plan_steps_on_credit, show_to_next_step
 from grail.client.liquidity.provider import Provider
 from grail.client.liquidity.results import LiquidityQuote
 from grail.client.liquidity.steps import run_now, run_yielding
@@ -22,56 +27,95 @@ from grail.client.together.linked import Source
 from grail.client.together.liquidity_steps import LiquidityStep
 from grail.draft.app_call import Planned
 from grail.errors import GrailError
+from grail.payments.block_state import charms_at
+from grail.payments.send import Payer
+from grail.wallet.coins import Coin
 
 
 class ChainLiquidityStep:
-    """The `StepSizer` of a deposit or a removal by the owner of `script`."""
+    """The `StepSizer` of a deposit or a removal by `wallet`."""
 
     provider: Provider
     _quote: LiquidityQuote
 
-    def __init__(self, call: LiquidityStep, app: AsyncDeployedApp, script: bytes) -> None:
+    def __init__(self, call: LiquidityStep, app: AsyncDeployedApp, wallet: Payer) -> None:
         self.call = call
         self._app = app
-        self._script = script
+        self._wallet = wallet
+        self._script = wallet.account.script
         self._sized_at: object = None
 
-    async def plan(self, earlier: Sequence[LiquidityStep | None]) -> Step:
-        """Return the step if it passes all guards. See `LiquidityStep.plan`."""
-        chain = self._app.now()
-        read = partial(read_provider, self._app, self._script)
+    async def plan(self, steps: Sequence[Step], plans: Sequence[Planned]) -> Step:
+        """Return the step if it passes all guards. See `LiquidityStep.plan`.
+
+        `steps` and `plans` are the block's earlier ones.
+        """
+        app = show_to_next_step(self._app, plans)
+        chain = app.now()
+        read = partial(read_provider, app, self._script)
         self.provider = read(chain=chain)
-        plan_request = partial(plan_first_quote, self._app, chain, self.provider, read)
+        read_confirmed = partial(read_confirmed_provider, app, chain, read)
+        if app is not self._app:
+            read_confirmed = partial(self._read_confirmed_after, steps)
+        plan_request = partial(plan_first_quote, self.provider, read_confirmed)
+        sizers = (step.sizer for step in steps)
+        earlier = [each.call if isinstance(each, ChainLiquidityStep) else None for each in sizers]
         self._quote = await run_yielding(self.call.plan(self.provider, plan_request, earlier))
         return replace(self._make_step(), sizer=self)
 
-    def plan_repeat(self, tx: Tx) -> Step | None:
+    def _read_confirmed_after(self, steps: Sequence[Step]) -> Provider | None:
+        """Return the pool as the earlier steps would leave it without others' unconfirmed calls."""
+        if self._app.pool_in_block() is None:
+            return None
+        try:
+            plans = plan_steps_on_credit(self._wallet, steps, in_block=True)
+        except GrailError:  # the steps were not possible then
+            return None
+        return read_provider(show_after_steps(self._app, plans, in_block=True), self._script)
+
+    def plan_repeat(self, tx: Tx, plans: Sequence[Planned]) -> Step | None:
         """Return the step as a published transaction had it, or None if that had no such step."""
-        app = self._app
-        for app_as_found in iter_app_states_before(app, tx):
+        gained_shares = self._count_gained_shares(tx)
+        for app_as_found in iter_app_states_before(self._app, tx):
             with suppress(GrailError):
-                provider = read_provider(app, self._script, chain=app_as_found.now())
-                gains, _ = compute_sender_gains(app.session, app.contract, tx, self._script)
-                gained_shares = gains.get(app.labels.show(app.contract.token), 0)
+                app = show_to_next_step(app_as_found, plans)
+                provider = read_provider(app, self._script, chain=app.now())
                 self.provider = replace(provider, shares=max(provider.shares - gained_shares, 0))
                 self._quote = run_now(self.call.plan_repeat(self.provider))
                 return self._make_step()
         return None
+
+    def _count_gained_shares(self, tx: Tx) -> int:
+        """Return the pool's shares that all steps of a transaction gave the wallet."""
+        session = self._app.session
+        token = self._app.contract.token
+        spent = find_spent_coins(session, tx).values()
+        paid = sum(coin.units(token) for coin in spent if coin.output.script == self._script)
+        received = sum(
+            Coin(outpoint := tx.outpoint(vout), output, charms_at(session, outpoint)).units(token)
+            for vout, output in enumerate(tx.outputs)
+            if output.script == self._script
+        )
+        return received - paid
 
     def _make_step(self) -> Step:
         method = self._app.description.method(self._quote.action)
         arguments = self._app.reader.read(method, self._quote.arguments, {})
         return Step(self._app, method, arguments, words=self.call.words)
 
-    def resize(self, read_output: Callable[[Source], int]) -> Arguments:
+    def resize(self, app: AsyncDeployedApp, read_output: Callable[[Source], int]) -> Arguments:
         """See `StepSizer`."""
-        chain = self._app.now()
+        chain = app.now()
         linked_amounts = self.call.read_linked_amounts(read_output)
-        if (chain, linked_amounts) != self._sized_at:
-            provider = read_provider(self._app, self._script, chain=chain)
-            self._quote = self.call.resize(provider, linked_amounts)
+        _, earlier_plans = split_earlier_steps(app)
+        inputs = chain, linked_amounts, [plan.flows for plan in earlier_plans]
+        if inputs != self._sized_at:
+            provider = read_provider(app, self._script, chain=chain)
+            self._quote = self.call.resize(
+                provider, linked_amounts, sees_earlier=bool(earlier_plans)
+            )
             self.provider = provider
-            self._sized_at = chain, linked_amounts
+            self._sized_at = inputs
         return self._make_step().arguments
 
     def check_plan(self, planned: Planned) -> None:

@@ -25,12 +25,12 @@ from grail.payments import hints, recovery
 from grail.payments.call_tags import get_lock_height
 from grail.payments.operation import get_idempotency_key, make_intent
 from grail.payments.send import Payer
-from grail.protocol.charms import spell
 from grail.protocol.charms.app import Contract
 from grail.protocol.charms.state import kind_of
 from grail.types import OutPoint
 from grail.wallet.coins import Coin
 from grail.wallet.names import Labels
+from grail.wallet.tx_stages import list_stages
 
 
 def identify_steps(
@@ -125,8 +125,9 @@ class _AsFound(AsyncDeployedApp):
         vars(self).update(vars(app))
         self._spent = find_spent_coins(app.session, tx)
         self._height = height
-        tx_spell = spell.parse(tx)
-        self._rows = tx_spell.inputs(app.contract).rows if tx_spell else ()
+        stages = list_stages(app.session.ledger, tx)
+        # A transaction with several stages settles no escrow.
+        self._rows = stages[0].spell.inputs(app.contract).rows if len(stages) == 1 else ()
         self._others = {  # the apps in its fields, if the transaction called or read them
             contract: _AsFound(peer, tx, height) if self._has_spent(contract) else peer
             for contract, peer in self._others.items()

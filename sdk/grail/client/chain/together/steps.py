@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
+from itertools import accumulate
 from typing import Any, Protocol, cast
 
 from grail import codec
@@ -14,10 +15,14 @@ from grail.client.app_results import Returned, compute_sender_gains
 from grail.client.arguments.app_arguments import Arguments
 from grail.client.async_app import JUST_MOVED, AsyncDeployedApp
 from grail.client.chain.apps.callees import check_callee_output_cost
+from grail.client.chain.apps.past_calls import find_call_stages
+from grail.client.chain.maps.caller_leaks import read_private_call
 from grail.client.chain.metrics.chain_state import capture_changes
 from grail.client.chain.missed_limits import find_cause
+from grail.client.chain.together.after_steps import show_after_steps
 from grail.client.guards.call_risks import AcceptedRisks
 from grail.client.guards.first_quote import FirstQuoteLimit
+from grail.client.guards.privacy import check_step_is_not_private
 from grail.client.guards.rising_numbers import check_rises
 from grail.client.guards.total_limits import (
     TotalLimits,
@@ -32,8 +37,17 @@ from grail.client.guards.trade_limits import (
     stale,
 )
 from grail.client.metrics.changes import attach_metric_changes
-from grail.client.together.checks import OWN_OUTPUT_HINT, evaluate_links
+from grail.client.together.checks import NO_CREDIT_HINT, OWN_OUTPUT_HINT, evaluate_links
 from grail.client.together.linked import RESULT, Formula, Source
+from grail.client.together.opened_coins import (
+    CoinId,
+    CoinLinks,
+    follow_coins,
+    hide_new_serials,
+    identify_coin_links,
+    is_coin_source,
+    read_serial,
+)
 from grail.client.together.receipts import (
     Gain,
     StepReceipt,
@@ -41,19 +55,30 @@ from grail.client.together.receipts import (
     add_carrier_sats,
     total,
 )
+from grail.client.together.stages import (
+    StepReach,
+    list_newly_staged,
+    place_step,
+    sees_earlier_steps,
+)
 from grail.contract.compiled.description import Method
+from grail.contract.datatypes.abi.composites import ForeignCoinType
 from grail.contract.datatypes.abi.scalars import Integer
 from grail.contract.measure import recording
 from grail.draft.app_call import AppCall, Planned, draft_app_calls
 from grail.draft.assembled import Act, Assembled
 from grail.draft.draft import Purse
+from grail.draft.earlier_steps import read_coin_key
+from grail.draft.other_apps import follow_route
+from grail.draft.stages import draft_in_stages
 from grail.errors import GrailError, InsufficientFunds
 from grail.payments.coin_selection import exclude_at_risk
 from grail.payments.operation import Operation
 from grail.payments.receipt import Receipt
 from grail.payments.send import Payer, send
 from grail.payments.session import Session
-from grail.protocol.charms.app import script_fe
+from grail.protocol.charms.app import Contract, script_fe
+from grail.protocol.charms.stages import TxStage
 from grail.wallet.coins import add_shortfall_hint, plain
 from grail.wallet.named_values import Gets
 
@@ -63,8 +88,8 @@ _PREVIEW_STEPS_HINT = "accept the new value by t.preview() after the last step, 
 class StepSizer(Protocol):
     """Sizes a step for each build, and holds it to its own limits."""
 
-    def resize(self, read_output: Callable[[Source], int]) -> Arguments:
-        """Return the arguments for the app's current state. Raises `Refused`."""
+    def resize(self, app: AsyncDeployedApp, read_output: Callable[[Source], int]) -> Arguments:
+        """Return the arguments for the state that `app` shows. Raises `Refused`."""
 
     def check_plan(self, planned: Planned) -> None:
         """Raise `Refused` if a plan of those arguments is worse than they promised."""
@@ -78,6 +103,7 @@ class Step:
     - `shown`: the result that the user was shown, if the step was given as a preview.
     - `children`: the tokens of the apps that it was to deploy when it was added, as numbers.
     - `words`: what identifies the step, if its arguments do not.
+    - `coin_links`: the coins among its arguments that earlier steps open.
     """
 
     app: AsyncDeployedApp
@@ -88,15 +114,30 @@ class Step:
     children: frozenset[int] = frozenset()
     words: Sequence[str] = ()
     sizer: StepSizer | None = None
+    coin_links: CoinLinks = field(default_factory=dict)
+
+    def resolve_coins(self, read_serial: Callable[[Source], int]) -> Arguments:
+        """Return the arguments, with these serial numbers for the coins of earlier steps."""
+        arguments = self.arguments
+        if not self.coin_links:
+            return arguments
+        own_count = len(arguments.coins)
+        handles = [*arguments.coins, *(handle for _, handle in arguments.foreign.values())]
+        handles = follow_coins(handles, self.coin_links, read_serial)
+        pairs = zip(arguments.foreign.items(), handles[own_count:], strict=True)
+        foreign = {name: (field_index, handle) for (name, (field_index, _)), handle in pairs}
+        return replace(arguments, coins=tuple(handles[:own_count]), foreign=foreign)
 
     @property
     def identity(self) -> list[object]:
         """What tells this step from others. A linked amount counts by its formula."""
         if self.words:
             return [bytes(self.app.contract), *self.words]
-        private = {n: v for n, v in self.arguments.private.items() if n not in self.links}
-        fixed_arguments = codec.encode(replace(self.arguments, private=private).details())
+        arguments = self.resolve_coins(lambda _: 0)
+        private = {n: v for n, v in arguments.private.items() if n not in self.links}
+        fixed_arguments = codec.encode(replace(arguments, private=private).details())
         links = [[name, str(formula)] for name, formula in sorted(self.links.items())]
+        links += identify_coin_links(self.coin_links)
         return [bytes(self.app.contract), self.method.name, fixed_arguments, links]
 
 
@@ -115,11 +156,12 @@ def _draft_calls(
 
 
 def plan_steps_on_credit(
-    wallet: Payer, steps: Sequence[Step], *, in_block: bool = False
+    wallet: Payer, steps: Sequence[Step], *, in_block: bool = False, after: Sequence[Planned] = ()
 ) -> list[Planned]:
-    """Plan each step by itself, as if the wallet could pay for it.
+    """Plan each step by itself, as if the wallet could pay for it, and give it its stage.
 
-    With `in_block`, the apps are as the newest block left them. Raises as `wallet.use` does.
+    With `in_block`, the apps are as the newest block left them. `after` has the plans of the
+    block's earlier steps, to which only coins may refer. Raises as `wallet.use` does.
     """
     session = wallet.session
     plans = list[Planned]()
@@ -131,41 +173,114 @@ def plan_steps_on_credit(
         first_input = next(iter(exclude_at_risk(session, coins) or coins), None)
 
     def read_step_output(source: Source) -> int:
+        if is_coin_source(source):
+            return read_serial(source, list_opened_coins([*after, *plans][source.step]))
         app = steps[source.step].app
         planned = plans[source.step]
         if source.token == RESULT:
             return source.extract_from_result(app.result_of(planned))
         return int(app.views(planned.app).gets(planned).get(source.token, 0))
 
-    for step in steps:
-        sizer = None if in_block else step.sizer
-        arguments = step.arguments if sizer is None else sizer.resize(read_step_output)
+    def plan_step(step: Step, sees_earlier: bool) -> tuple[Planned, StepReach]:
+        earlier_plans = [*after, *plans] if sees_earlier else []
+        app = show_after_steps(step.app, earlier_plans, in_block=in_block)
+        if step.sizer is None or in_block:
+            arguments = step.resolve_coins(read_step_output)
+        else:
+            arguments = step.sizer.resize(app, read_step_output)
         private = dict(arguments.private)
         for name, value in evaluate_links(
             step.app.name, step.method, step.links, read_step_output
         ).items():
             private[name] = value - cast(Integer, step.method.types[name]).range.start
-        main_utxo = step.app.pool_in_block() if in_block else None
-        call = step.app.prepared(step.method, replace(arguments, private=private), main_utxo)
-        plans += _draft_calls(session, [call], funding, credit=True, first_input=first_input)
-        if sizer is not None:
-            sizer.check_plan(plans[-1])
+        main_utxo = app.pool_in_block() if in_block and not earlier_plans else None
+        call = app.prepared(step.method, replace(arguments, private=private), main_utxo)
+        [planned] = _draft_calls(session, [call], funding, credit=True, first_input=first_input)
+        return planned, _find_reach(planned)
+
+    reaches = [*map(_find_reach, after)]
+    for step in steps:
+        calls_apps = step.method.has_requests or bool(step.method.routes)
+        planned, reach = place_step(
+            reaches,
+            step.app.contract,
+            partial(plan_step, step),
+            calls_apps=calls_apps,
+            takes_new_coin=bool(step.coin_links),
+        )
+        plans.append(replace(planned, stage=reach.stage))
+        reaches.append(reach)
+        if step.sizer is not None and not in_block:
+            step.sizer.check_plan(plans[-1])
     return plans
+
+
+def show_to_next_step(
+    app: AsyncDeployedApp, plans: Sequence[Planned], path: Sequence[Contract] = ()
+) -> AsyncDeployedApp:
+    """Return an app as a new step finds it. `path` has the apps of steps that are added with it."""
+    sees_earlier = sees_earlier_steps(list(map(_find_reach, plans)), [app.contract, *path])
+    return show_after_steps(app, plans) if sees_earlier else app
+
+
+def list_opened_coins(planned: Planned) -> list[CoinId]:
+    """Return the guarded coins that a call and its callees open."""
+    opened = []
+    for call in planned.list_calls():
+        read_key = partial(read_coin_key, call.app.description, call.app.contract)
+        taken = set(map(read_key, call.asked.coins))
+        for kind, serial in map(read_key, planned.list_made_coins(call.app.contract)):
+            if kind and (kind, serial) not in taken:
+                opened.append(CoinId(call.app.contract, kind, serial))
+    return opened
+
+
+def list_step_coins(step: Step) -> list[CoinId]:
+    """Return the guarded coins among a step's arguments: its app's, and then those of others."""
+    arguments = step.arguments
+    coins = [CoinId(step.app.contract, handle.kind, handle.serial) for handle in arguments.coins]
+    for name, (field_index, handle) in arguments.foreign.items():
+        peer = follow_route(step.app.now(), (field_index,))
+        class_names = [coin_class.name for coin_class in peer.description.coins]
+        kind = class_names.index(cast(ForeignCoinType, step.method.types[name]).coin)
+        coins.append(CoinId(peer.contract, kind, handle.serial))
+    return coins
+
+
+def has_coin_on_chain(app: AsyncDeployedApp, coin: CoinId) -> bool:
+    """Whether a coin of an app, or of one that its fields name, was open at the last refresh."""
+    chain = app.now()
+    guard = next(each for each in (chain, *chain.peers.values()) if each.contract == coin.app)
+    utxos = app.session.ledger.holders(coin.app.nft, coin.kind)
+    keys = (read_coin_key(guard.description, coin.app, utxo) for utxo in utxos)
+    return (coin.kind, coin.serial) in keys
+
+
+def _find_reach(planned: Planned) -> StepReach:
+    calls = planned.list_calls()
+    uses = ((call.app, use) for call in calls for use in call.outcome.way.links.uses)
+    name = planned.app.shown(planned.app.contract.token)
+    return StepReach(
+        f"{planned.app.description.name if '/' in name else name} {planned.asked.method.name}",
+        frozenset(call.app.contract for call in calls),
+        frozenset(follow_route(app, use.route).contract for app, use in uses if not use.method),
+        deploys=any(call.app.pool is None for call in calls),
+        fills_orders=bool(planned.asked.escrows),
+        stage=planned.stage,
+    )
 
 
 def plan_funded_transaction(wallet: Payer, steps: Sequence[Step], funding: Purse) -> list[Planned]:
     """Plan the one transaction of all steps. Raises the errors of `wallet.use`."""
     plans = plan_steps_on_credit(wallet, steps)
-    calls = [
-        replace(step.app.prepared(step.method, step.arguments), asked=separate_plan.asked)
-        for step, separate_plan in zip(steps, plans, strict=True)
-    ]
     try:
-        plans = _draft_calls(wallet.session, calls, funding, credit=False)
+        plans = _draft_funded(wallet.session, steps, plans, funding)
     except InsufficientFunds as exc:
         add_shortfall_hint(exc, wallet.labels.denomination)
         text = wallet.labels.named(str(exc.args[0]))
         hint = OWN_OUTPUT_HINT if _spends_own_output(plans) else exc.hint
+        if _borrows_across_stages(wallet, plans, exc.token):
+            hint = NO_CREDIT_HINT
         raise InsufficientFunds(
             f"all steps together: {text}", hint=hint, token=exc.token, missing=exc.missing
         ).with_code(exc.error_code, **exc.details) from None
@@ -179,6 +294,33 @@ def plan_funded_transaction(wallet: Payer, steps: Sequence[Step], funding: Purse
         message = f"{step.app.name} {step.method.name} refers to a new app, whose id has changed"
         raise stale(message, "another id", "the id of its step", "run the same block again")
     return plans
+
+
+def _draft_funded(
+    session: Session, steps: Sequence[Step], plans: Sequence[Planned], funding: Purse
+) -> list[Planned]:
+    """Draft one transaction of steps whose plans on credit are these."""
+
+    def read_new_serial(source: Source) -> int:
+        return read_serial(source, list_opened_coins(plans[source.step]))
+
+    stages: list[list[AppCall]] = [[] for _ in range(plans[-1].stage + 1)]
+    for index, (step, plan) in enumerate(zip(steps, plans, strict=True)):
+        app = show_after_steps(step.app, plans[:index]) if plan.stage else step.app
+        call = app.prepared(step.method, step.resolve_coins(read_new_serial))
+        stages[plan.stage].append(replace(call, asked=plan.asked))
+    if len(stages) == 1:
+        return _draft_calls(session, stages[0], funding, credit=False)
+    return draft_in_stages(stages, funding, simulated=session.apps.token.simulated)
+
+
+def _borrows_across_stages(wallet: Payer, plans: Sequence[Planned], token: str | None) -> bool:
+    """Whether an earlier stage pays more of a token, by its name, than all stages together."""
+    balances = [0] * (plans[-1].stage + 1)
+    for plan in plans:
+        flows = {wallet.labels.show(app): units for app, units in plan.flows.items()}
+        balances[plan.stage] += plan.sats if token in {None, "sats"} else flows.get(str(token), 0)
+    return min(accumulate(balances)) < min(sum(balances), 0)
 
 
 def _spends_own_output(plans: Sequence[Planned]) -> bool:
@@ -209,15 +351,29 @@ def check_step_risks(
     return tuple(risks)
 
 
+def check_no_private_step(steps: Sequence[Step], plans: Sequence[Planned]) -> None:
+    """Raise `InvalidInput` if the last step would put a private call into a staged transaction."""
+    for index in list_newly_staged([plan.stage for plan in plans]):
+        app = steps[index].app
+        label = f"{app.name} {steps[index].method.name}"
+        call = read_private_call(app.session, plans[index], label, any_note=True)
+        check_step_is_not_private(label, call)
+
+
 def quote_planned_steps(steps: Sequence[Step], plans: Sequence[Planned]) -> Quoted:
     """The combined result of all planned steps, except those with a `sizer`. See `sum_quotes`."""
     quotes = []
+    new_coins = list[CoinId]()
     for step, plan in zip(steps, plans, strict=True):
         quote = Quoted.of(plan, step.app.views(plan.app))
+        if plan.stage:
+            quote = hide_new_serials(quote, new_coins, plan.app.contract, plan.app.description)
+        if plans[-1].stage:
+            new_coins += list_opened_coins(plan)
         quotes.append((step.app.name, quote if step.sizer is None else omit_results(quote)))
     quote = sum_quotes(quotes)
-    main_outpoints = {
-        plan.app.contract.nft: plan.app.pool.outpoint for plan in plans if plan.app.pool
+    main_outpoints = {  # only an app's first step spends a main UTXO that is on the chain
+        plan.app.contract.nft: plan.app.pool.outpoint for plan in reversed(plans) if plan.app.pool
     }
     return replace(quote, sender=plans[0].sender, pools=main_outpoints)
 
@@ -341,8 +497,8 @@ class StepSender:
         if unpreviewed_plans and limits.previewed is None:
             check_callee_output_cost(unpreviewed_plans, self._label, limits.fee)
         self._drafts.append((steps, plans))
-        for step, planned in zip(steps, plans, strict=True):
-            self._open_return_values(step.app).keep(planned.built.tx, step.app.result_of(planned))
+        for index, (step, planned) in enumerate(zip(steps, plans, strict=True)):
+            self._open_return_values(index).keep(planned.built.tx, step.app.result_of(planned))
         return plans[0].built
 
     def _on_draft_chosen(self, built: Assembled) -> None:
@@ -351,9 +507,12 @@ class StepSender:
         accepted = collect_accepted_risks(self.limits, (step.shown for step in steps))
         check_step_risks(steps, self._plans, accepted, self._seen_warnings)
 
-    def _open_return_values(self, app: AsyncDeployedApp) -> Returned:
+    def _open_return_values(self, step_index: int) -> Returned:
+        *earlier, contract = (app.contract for app, _ in self.actions[: step_index + 1])
         call_id = self.wallet.account.script + codec.encode(list(self.identity))
-        return Returned(self.wallet.session, app.contract.nft, call_id)
+        # An app's first step has no suffix, as in stored files of 0.15.0.
+        call_id += b"+" * earlier.count(contract)
+        return Returned(self.wallet.session, contract.nft, call_id)
 
     @property
     def _label(self) -> str:
@@ -393,22 +552,27 @@ class StepSender:
             plans = [None] * len(self.actions)
         steps = []
         script = self.wallet.account.script
+        contracts = [app.contract for app, _ in self.actions]
+        stages = find_call_stages(session, tx, contracts) if receipt.earlier else []
         self.gains = [
-            compute_sender_gains(session, app.contract, tx, script)
+            compute_sender_gains(session, app.contract, stages[index], script)
             if plan is None
             else (app.views(plan.app).gets(plan), plan.carrier)
-            for (app, _), plan in zip(self.actions, plans, strict=True)
+            for index, ((app, _), plan) in enumerate(zip(self.actions, plans, strict=True))
         ]
         parts = zip(self.actions, plans, add_carrier_sats(self.gains), strict=True)
-        for (app, action), plan, gets in parts:
+        for index, ((app, action), plan, gets) in enumerate(parts):
             details = {}
             changes = None
             try:
-                details = self._collect_step_details(app, plan, tx) | app.published(receipt, plan)
+                if plan is None:
+                    details = self._read_step_details(index, receipt, tx, stages[index])
+                else:
+                    details = app.details(plan) | app.published(receipt, plan)
                 if once is None and details["returned"] is not None:
-                    self._open_return_values(app).forget(tx)
+                    self._open_return_values(index).forget(tx)
                 if plan is not None:
-                    changes = capture_changes(app, plan, receipt.txid)
+                    changes = capture_changes(app, plan, receipt.txid, self._plans)
             except Exception as exc:  # noqa: BLE001 -- after an error, the user would pay again
                 message = f"{self._label} is sent, but its receipt is incomplete: {exc!r}"
                 warn(UserWarning(message))
@@ -418,11 +582,10 @@ class StepSender:
         gets = Gets(total(step.gets for step in steps), labels)
         return TogetherReceipt(**receipt_fields, gets=gets, steps=tuple(steps))
 
-    def _collect_step_details(
-        self, app: AsyncDeployedApp, plan: Planned | None, tx: Tx
+    def _read_step_details(
+        self, index: int, receipt: Receipt, tx: Tx, stage: TxStage
     ) -> dict[str, Any]:
-        if plan is not None:
-            return app.details(plan)
-        return app.details_in(tx, self.wallet.account.script) | {
-            "returned": self._open_return_values(app).of(tx, app.views(app.before_deploy()))
-        }
+        app, _ = self.actions[index]
+        returned = self._open_return_values(index).of(tx, app.views(app.before_deploy()))
+        details = app.details_in(stage, self.wallet.account.script)
+        return details | app.published(receipt, None, stage.index) | {"returned": returned}

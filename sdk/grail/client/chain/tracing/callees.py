@@ -6,15 +6,14 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any, cast
 
-from grail.client.app_results import find_spent_coins
 from grail.client.chain.apps.past_calls import find_callers
 from grail.contract.app_class.any_token.amounts import Other, insert_before_sats
 from grail.contract.execution.debug.recorded import Recorded
 from grail.draft.draft import CARRIER
 from grail.payments.session import Session
-from grail.protocol.charms import spell
-from grail.types import Txid
+from grail.protocol.charms.stages import TxStage
 from grail.wallet.coins import Coin
+from grail.wallet.tx_stages import list_spent_coins
 
 
 def flatten_call_tree(call: Recorded) -> list[Recorded]:
@@ -61,14 +60,11 @@ def _find_token_index(tokens: Sequence[int], token: int) -> int:
     return tokens.index(token) if token else -1
 
 
-def attach_callees(session: Session, txid: Txid, calls: Sequence[Recorded]) -> list[Recorded]:
+def attach_callees(session: Session, stage: TxStage, calls: Sequence[Recorded]) -> list[Recorded]:
     """Return the user's own calls among those that were read from a chain, with their callees."""
-    tx = session.ledger.ever_seen(txid)
-    if not calls or tx is None or (tx_spell := spell.parse(tx)) is None:
-        return []
     by_app = {call.app: call for call in calls}
-    caller_of = find_callers(session, tx, tx_spell)
-    spent = find_spent_coins(session, tx).values()
+    caller_of = find_callers(session, stage)
+    spent = list_spent_coins(stage)
     for call in calls:
         scripts = session.ledger.record.guarded(call.app, session.network)
         collected_coins = [

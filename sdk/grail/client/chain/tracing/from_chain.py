@@ -4,11 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from grail.bitcoin.tx import Tx
-from grail.client.app_results import find_spent_coins
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.find_app import find_app
-from grail.client.chain.maps.index import load_trees_at
+from grail.client.chain.maps.index import load_trees_before_stage
 from grail.contract.app_class.any_token.amounts import Other, TokenPosition
 from grail.contract.datatypes.bytes32.halves import join_field_pieces
 from grail.contract.datatypes.maps.journal import EventShape, MapShape, Numbers
@@ -17,52 +15,40 @@ from grail.contract.execution.debug.recorded import CoinNumbers, Effects, Record
 from grail.draft.draft import CARRIER
 from grail.payments.call_tags import get_lock_height
 from grail.payments.session import Session
-from grail.protocol.charms import spell
 from grail.protocol.charms.app import TOKEN, Contract, script_fe
 from grail.protocol.charms.fact_list import OWN
+from grail.protocol.charms.stages import TxStage
 from grail.protocol.charms.state import element
-from grail.types import Txid
 from grail.wallet.coins import Coin
+from grail.wallet.tx_stages import list_made_coins, list_spent_coins
 
 
-async def read_calls_in_tx(session: Session, txid: Txid) -> list[Recorded]:
-    """Return the calls of a valid transaction. Raises `Unavailable` if a description is missing."""
-    await session.refresh()
-    tx = session.ledger.ever_seen(txid)
-    verdict = session.ledger.verdict(txid)
-    if tx is None or verdict is None or verdict.refusal is not None:
-        return []
-    tx_spell = spell.parse(tx) if (actions := list_actions_in_tx(session, tx)) else None
+async def read_calls_in_stage(session: Session, stage: TxStage) -> list[Recorded]:
+    """Return the calls of a valid stage. Raises `Unavailable` if a description is missing."""
     return [
-        _reconstruct_call(await find_app(session, contract), name, tx, tx_spell)
-        for contract, name in actions
-        if tx_spell is not None
+        _reconstruct_call(await find_app(session, contract), name, stage)
+        for contract, name in list_actions_in_stage(session, stage)
     ]
 
 
-def list_actions_in_tx(session: Session, tx: Tx) -> list[tuple[Contract, str]]:
-    """Return the apps with a description that act in a transaction, each with its action."""
+def list_actions_in_stage(session: Session, stage: TxStage) -> list[tuple[Contract, str]]:
+    """Return the apps with a description that act in a stage, each with its action."""
     actions = []
-    tx_spell = spell.readable(tx)
-    for proof in tx_spell.proofs if tx_spell else ():
-        assert tx_spell is not None
-        contract = tx_spell.contracts[proof.contract]
+    for contract, number in stage.actions.items():
         bundle = session.ledger.bundles.get(contract.vk)
-        if bundle is not None and bundle.about and proof.action in bundle.actions:
-            actions.append((contract, bundle.actions[proof.action].name.partition(".")[0]))
+        if bundle is not None and bundle.about and number in bundle.actions:
+            actions.append((contract, bundle.actions[number].name.partition(".")[0]))
     return actions
 
 
-def _reconstruct_call(app: AsyncDeployedApp, name: str, tx: Tx, tx_spell: spell.Spell) -> Recorded:
+def _reconstruct_call(app: AsyncDeployedApp, name: str, stage: TxStage) -> Recorded:
     session = app.session
     description = app.description
     contract = app.contract
-    spent = find_spent_coins(session, tx)
-    public_inputs = tx_spell.inputs(contract)
+    spent = list_spent_coins(stage)
+    public_inputs = stage.spell.inputs(contract)
     nft = contract.nft
-    outputs = {
-        i: Coin(tx.outpoint(i), tx.outputs[i], charms) for i, charms in enumerate(tx_spell.outs)
-    }
+    outputs = list_made_coins(stage)
 
     def decode_state(coin: Coin) -> tuple[int, Numbers]:
         stored: Any = coin.charms[nft]
@@ -72,7 +58,7 @@ def _reconstruct_call(app: AsyncDeployedApp, name: str, tx: Tx, tx_spell: spell.
 
     app_inputs, app_outputs = (
         sorted(
-            (coin for coin in coins.values() if nft in coin.charms),
+            (coin for coin in coins if nft in coin.charms),
             key=lambda c: decode_state(c)[0],
         )
         for coins in (spent, outputs)
@@ -111,11 +97,9 @@ def _reconstruct_call(app: AsyncDeployedApp, name: str, tx: Tx, tx_spell: spell.
     for shape, row in entries:
         if isinstance(shape, MapShape):
             writes[shape][row[: len(shape.keys)]] = row[len(shape.keys) :]
-    trees = load_trees_at(
-        session, description, contract, app_inputs[0].outpoint if app_inputs else None
-    )
+    trees = load_trees_before_stage(session, description, contract, stage.txid, stage.index)
     own_token_totals = [
-        sum(coin.units(contract.token) for coin in coins.values()) for coins in (spent, outputs)
+        sum(coin.units(contract.token) for coin in coins) for coins in (spent, outputs)
     ]
     effects = Effects(
         [*map(encode_guarded_coin, app_inputs)],
@@ -135,7 +119,7 @@ def _reconstruct_call(app: AsyncDeployedApp, name: str, tx: Tx, tx_spell: spell.
         [*writes.values()],
         [(shape, row) for shape, row in entries if isinstance(shape, EventShape)],
     )
-    signer = spent.get(public_inputs.signers[0]) if public_inputs.signers else None
+    signer = spent[public_inputs.signers[0]] if public_inputs.signers else None
     sender = 0 if signer is None else script_fe(signer.output.script)
     details: Any = {"description": description, "effects": effects, "app": contract}
-    return Recorded(name, None, {}, [], get_lock_height(tx), sender, (0, 0), **details)
+    return Recorded(name, None, {}, [], get_lock_height(stage.tx), sender, (0, 0), **details)

@@ -9,7 +9,8 @@ from typing import Any
 from grail.calls.tracebacks import find_rejection
 from grail.client.chain.app_reader import AppReader
 from grail.client.chain.tracing.callees import attach_callees, flatten_call_tree
-from grail.client.chain.tracing.from_chain import read_calls_in_tx
+from grail.client.chain.tracing.from_chain import read_calls_in_stage
+from grail.contract.compiled.adapters import looks_like_adapter
 from grail.contract.execution.debug.recorded import Recorded
 from grail.contract.execution.debug.trace import (
     CallTrace,
@@ -26,6 +27,7 @@ from grail.protocol.charms.app import Contract
 from grail.types import Txid
 from grail.wallet.amount_formatter import AmountFormatter, collect_token_numbers
 from grail.wallet.named_values import TokenName
+from grail.wallet.tx_stages import list_accepted_stages
 
 FROM_CHAIN_NOTE = "read from the chain, which has no arguments and no lines"
 
@@ -60,7 +62,11 @@ async def trace_transaction(session: Session, txid: Txid) -> Sequence[CallTrace]
     """Return a trace for each app's action in a transaction."""
     if calls := session.recorded.get(txid):
         return [trace for call in calls for trace in _iter_call_traces(session, call)]
-    calls = attach_callees(session, txid, await read_calls_in_tx(session, txid))
+    await session.refresh()
+    tx = session.ledger.ever_seen(txid)
+    calls = []
+    for stage in list_accepted_stages(session.ledger, tx) if tx else ():
+        calls += attach_callees(session, stage, await read_calls_in_stage(session, stage))
     return [
         trace
         for call in calls
@@ -75,7 +81,9 @@ def _iter_call_traces(
     root, *callees = flatten_call_tree(call)
     yield _make_tracer(session, root).build_trace(root, rejection, missing_note)
     yield from (
-        _make_tracer(session, callee).called(callee, root, missing_note) for callee in callees
+        _make_tracer(session, callee).called(callee, root, missing_note)
+        for callee in callees
+        if not (callee.description and looks_like_adapter(callee.description))
     )
 
 

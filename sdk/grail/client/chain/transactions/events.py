@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterable
 from contextlib import suppress
 
-from grail.bitcoin.tx import Tx
 from grail.calls.sync_calls import read_only
-from grail.client.chain.apps.callees import describe_call_in_tx
+from grail.client.chain.apps.callees import describe_call_in_stage
 from grail.client.chain.apps.past_calls import find_callers
 from grail.client.chain.apps.related_apps import load_description
-from grail.client.chain.tracing.from_chain import list_actions_in_tx
+from grail.client.chain.tracing.from_chain import list_actions_in_stage
 from grail.client.maps.views import Event
 from grail.errors import GrailError, Unavailable
 from grail.payments.receipt import Receipt
 from grail.payments.session import Session
-from grail.protocol.charms import spell
 from grail.protocol.charms.app import Contract
+from grail.protocol.charms.stages import TxStage
+from grail.wallet.tx_stages import list_stages
 
 
 @read_only
@@ -28,23 +28,21 @@ async def attach_events(session: Session, receipts: Iterable[Receipt]) -> None:
     for receipt in receipts:
         with suppress(GrailError):
             tx = await session.known(receipt.txid)
-            vars(receipt)["events"] = _read_events(session, tx)  # as a field, frames would have it
+            stages = list_stages(session.ledger, tx)
+            events = tuple(event for stage in stages for event in _read_events(session, stage))
+            vars(receipt)["events"] = events  # as a field, frames would have it
 
 
-def _read_events(session: Session, tx: Tx) -> tuple[Event, ...]:
-    tx_spell = spell.readable(tx)
-    if tx_spell is None:
-        return ()
-    for proof in tx_spell.proofs:
-        contract = tx_spell.contracts[proof.contract]
+def _read_events(session: Session, stage: TxStage) -> tuple[Event, ...]:
+    for contract in stage.actions:
         if session.ledger.bundles.get(contract.vk) is None:
             raise Unavailable(f"this machine does not have the description of {contract}")
-    emitters = [app for app, _ in list_actions_in_tx(session, tx) if _may_emit(session, app)]
+    emitters = [app for app, _ in list_actions_in_stage(session, stage) if _may_emit(session, app)]
     # A spell sorts its proofs by app id. Its outputs are in the order of the steps.
-    charms = [charm for output in tx_spell.outs for charm in output]
+    charms = [charm for output in stage.spell.outs for charm in output]
     emitters.sort(key=lambda app: charms.index(app.nft))
-    callees = find_callers(session, tx, tx_spell) if emitters else ()
-    calls = (describe_call_in_tx(session, app, tx) for app in emitters if app not in callees)
+    callees = find_callers(session, stage) if emitters else ()
+    calls = (describe_call_in_stage(session, app, stage) for app in emitters if app not in callees)
     return tuple(event for call in calls for event in call.events)
 
 

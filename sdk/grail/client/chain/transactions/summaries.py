@@ -7,20 +7,26 @@ from contextlib import suppress
 from grail.bitcoin.tx import Tx
 from grail.client.chain.apps.deployed_list import format_app_name
 from grail.client.chain.apps.past_calls import find_callers
-from grail.client.chain.tracing.from_chain import list_actions_in_tx
+from grail.client.chain.stolen_funds import describe_theft
+from grail.client.chain.tracing.from_chain import list_actions_in_stage
 from grail.client.deposits import Terms
 from grail.display import amount
 from grail.display.key_figures import abbreviate_id
 from grail.display.transfers import CREATED, DESTROYED
+from grail.draft import escrow
+from grail.draft.draft import CARRIER
 from grail.errors import GrailError
-from grail.payments.flow import DEPOSIT, ORDER, VAULT, Flow, Outputs, flow_of, format_senders
+from grail.payments.flow import DEPOSIT, ORDER, VAULT, Flow, Outputs, Part, flow_of, format_senders
+from grail.payments.hints import CANCELLATION
 from grail.payments.session import Session
-from grail.protocol.charms import spell
 from grail.protocol.charms.history import COINBASE
 from grail.storage.store import WALLETS
 from grail.wallet.account import Account
 from grail.wallet.names import DEPOSIT_OF
 from grail.wallet.payee import has_wallet, learn_owners
+from grail.wallet.tx_stages import list_accepted_stages
+
+THEFT = "Theft"
 
 
 class NamedFlows:
@@ -96,14 +102,36 @@ def describe_transaction(session: Session, tx: Tx, flow: Flow | None) -> tuple[s
     if flow is None:
         return "Transaction", "unknown inputs"
     happened = flow.happened
+    if losses := describe_theft(session, tx):  # its spell may claim any action
+        return THEFT, f"{losses}; sent by {format_senders(flow)}"
     if calls := list_sender_calls(session, tx):
         actions = ", ".join(f"{name}.{action}" for name, action in calls)
         return actions, happened or f"{format_senders(flow)} paid only the fee"
     owners = " and ".join(flow.owners) or "somebody"
+    if (sent := session.outbox.get(tx.txid)) is not None and sent.what == CANCELLATION:
+        return "Cancellation", f"{owners} cancelled a pending call, and paid only the fee"
+    if (order := _find_placed_order(tx, flow)) is not None:
+        return "Place order", f"{owners} placed an order with {_format_order(order)}"
     return _classify_payment(flow), happened or f"{owners} made a self-transfer"
 
 
+def _find_placed_order(tx: Tx, flow: Flow) -> Part | None:
+    """Return the escrow of a transaction that pays nobody else. Its terms follow its output."""
+    payments = [part for part in flow.visible_outputs if part.whose not in flow.owners]
+    if len(payments) != 1 or not payments[0].charms:
+        return None
+    notes = tx.outputs[payments[0].outpoint.vout + 1 :]
+    return payments[0] if notes and escrow.Terms.told(notes[0].script) else None
+
+
+def _format_order(order: Part) -> str:
+    tip = [amount(order.sats - CARRIER)] if order.sats > CARRIER else []
+    return " and ".join([*order.charmed, *tip])
+
+
 def _classify_payment(flow: Flow) -> str:
+    if any(part.whose == ORDER for part in flow.spent):
+        return "Take back order"
     if any(part.whose == VAULT for part in flow.spent + flow.made):
         for transfer in flow.transfers:
             if transfer.note in (CREATED, DESTROYED):
@@ -117,15 +145,11 @@ def _classify_payment(flow: Flow) -> str:
 
 def list_sender_calls(session: Session, tx: Tx) -> list[tuple[str, str]]:
     """Return the app and the action of the sender's own calls, but not of calls between apps."""
-    tx_spell = spell.readable(tx)
-    verdict = session.ledger.verdict(tx.txid)
-    # Anybody can publish a spell that only claims a call.
-    if tx_spell is None or verdict is None or not (verdict.checked or verdict.signed):
-        return []
-    caller_of = find_callers(session, tx, tx_spell)
     calls = []
-    for contract, action in list_actions_in_tx(session, tx):
-        if contract not in caller_of:
-            name = abbreviate_id(format_app_name(session, contract))
-            calls.append((name, action))
+    for stage in list_accepted_stages(session.ledger, tx):
+        caller_of = find_callers(session, stage)
+        for contract, action in list_actions_in_stage(session, stage):
+            if contract not in caller_of:
+                name = abbreviate_id(format_app_name(session, contract))
+                calls.append((name, action))
     return calls

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from grail.contract.datatypes.abi.parsing import parse_field_types
-from grail.contract.datatypes.abi.scalars import APP, TOKEN
+from grail.contract.datatypes.abi.scalars import APP, EXCHANGE, TOKEN
 from grail.protocol.charms.fact_list import IN, Fact, FieldRef, Name
 
 Numbers = tuple[int, ...]
@@ -45,7 +45,7 @@ class Amounts(NamedTuple):
         for field_types in kinds:
             indexes = [index for index, type_ in enumerate(field_types) if type_ is TOKEN]
             token_fields.append(indexes)
-        app_fields = [index for index, type_ in enumerate(kinds[0]) if type_ is APP]
+        app_fields = [index for index, type_ in enumerate(kinds[0]) if type_ in (APP, EXCHANGE)]
         width = 2 + len(token_fields[0])  # shares and sats, and the main UTXO's tokens
         return cls(width, token_fields, app_fields)
 

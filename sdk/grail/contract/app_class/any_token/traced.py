@@ -344,8 +344,13 @@ def _get_app_value_tokens(main_utxo: Held) -> dict[int, Token]:
 
 
 def _reject_unnamed_token(message: str, line: SourceLine) -> None:
-    raise InvalidInput(
-        f"{location.place(*line)}: {message}",
-        hint="the operators count only tokens that fields name: take or open a guarded coin with "
-        "this token in a field, and pay with to=coin",
+    hint = (
+        "the operators count only tokens that fields name: take or open a guarded coin with "
+        "this token in a field, and pay with to=coin"
     )
+    if message == rejections.UNNAMED_PAYMENT:
+        hint = (
+            "omit to=, and the sender gets it. To pay another owner, a field must name the token: "
+            "declare one, or take or open a guarded coin that has it"
+        )
+    raise InvalidInput(f"{location.place(*line)}: {message}", hint=hint)

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any, NamedTuple, NoReturn, cast
 
+from grail.contract.app_class import swaps
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.interfaces.constructors import given_to
 from grail.contract.app_class.interfaces.signatures import (
@@ -34,7 +35,7 @@ GIVES_LESS = "{} gives less than get= demands"
 DUPLICATE_BOUND = "the bounds of {} name a token twice"
 UNBOUNDED = "{} moves {}, which is in neither pay= nor get="
 NO_APP = "{} is called on nobody, or on something that is no app"
-NO_ACTION = "{} does not offer {}"
+NO_ACTION = "{} derives from no interface that declares {}"
 REENTRY = "{} would be called in the middle of its own action"
 """The messages of a call's rules."""
 
@@ -71,8 +72,32 @@ class TransferBound(NamedTuple):
     is_maximum: bool
 
 
+class BoundMessages(NamedTuple):
+    """The name of a call in messages, and the messages of its bounds."""
+
+    label: str
+    takes_more: str
+    gives_less: str
+    duplicate: str
+
+
+def format_bound_messages(pending: Invoking, pay: object) -> BoundMessages:
+    """Return the messages of a `tx.call`, or those of a `tx.swap`."""
+    if isinstance(pay, swaps.SwapBounds):
+        return BoundMessages(swaps.SWAP_LABEL, swaps.TAKES_MORE, swaps.GIVES_LESS, swaps.SAME_TOKEN)
+    label = pending.written
+    return BoundMessages(
+        label, TAKES_MORE.format(label), GIVES_LESS.format(label), DUPLICATE_BOUND.format(label)
+    )
+
+
 def read_bounds(pay: object, get: object) -> list[TransferBound]:
     """Read the arguments `pay` and `get` of `tx.call`. Raises `InvalidInput`."""
+    if isinstance(pay, swaps.SwapBounds):
+        return [
+            TransferBound(pay.give, pay.amount, is_maximum=True),
+            TransferBound(pay.get, pay.min_out, is_maximum=False),
+        ]
     limits = []
     for name, amounts in (("pay", pay), ("get", get)):
         if amounts is not None and not isinstance(amounts, Mapping):

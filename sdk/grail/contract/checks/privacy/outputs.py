@@ -74,7 +74,7 @@ def _iter_calls(links: Links) -> Iterator[Output]:
         if isinstance(request, Invoke):
             sums += [request.app, *request.tokens]
     values = [Field(dict(terms)) for terms in sums]
-    yield Output("a call of another app", values, operations=("call", "deploy"))
+    yield Output("a call of another app", values, operations=("call", "swap", "deploy"))
 
 
 def _iter_entries(call: TracedCall) -> Iterator[Output]:

@@ -113,24 +113,30 @@ class Manifest:
         raise DecodeError(f"expected the fields format ({FORMAT}), id, ptau and apps")
 
 
-def load_manifest(folder: Path, circuits: Sequence[ActionCircuit]) -> Manifest:
-    """Read the manifest, and check that the folder has keys for exactly these circuits.
-
-    Raises `InvalidInput` or `CeremonyInvalid`.
-    """
+def read_manifest(folder: Path) -> Manifest:
+    """Read a folder's manifest. Raises `InvalidInput` or `CeremonyInvalid`."""
     if not os.path.lexists(folder / MANIFEST):
         raise InvalidInput(
             f"{folder}: not the folder of a ceremony, since it has no {MANIFEST}",
             hint="specify the folder that `grail keys new` created",
         )
     with attribute_errors_to_file(folder / MANIFEST):
-        manifest = Manifest.parse(read_file(folder / MANIFEST, MAX_MANIFEST))
+        return Manifest.parse(read_file(folder / MANIFEST, MAX_MANIFEST))
+
+
+def load_manifest(folder: Path, circuits: Sequence[ActionCircuit]) -> Manifest:
+    """Read the manifest, and check that the folder has keys for exactly these circuits.
+
+    Raises `InvalidInput` or `CeremonyInvalid`.
+    """
+    manifest = read_manifest(folder)
     names = sorted({circuit.app for circuit in circuits})
     if sorted(manifest.apps) != names:
         manifest_apps = one_line(", ".join(sorted(manifest.apps)))[:200]
         raise InvalidInput(
             f"{folder}: got the keys of {manifest_apps}, expected those of {', '.join(names)}",
-            hint="specify the same apps as for `grail keys new`: --app FILE:CLASS, or none",
+            hint="specify the same apps as for `grail keys new`: --app FILE:CLASS, or none. "
+            "The adapter of an exchange is --app adapter:FILE:CLASS",
         )
     manifest_actions = sorted(
         (app, action) for app, actions in manifest.apps.items() for action in actions

@@ -24,6 +24,9 @@ class Resolver(Protocol):
     def app(self, value: Any, /) -> int:
         """Return the number of an app, of its name or of its own token."""
 
+    def exchange(self, value: Any, /) -> int:
+        """As `app`, but return the number of the adapter if the exchange needs one."""
+
     def units(self, text: AmountText, /) -> int:
         """Return the smallest units of an amount such as `1.5 USD`."""
 
@@ -37,7 +40,7 @@ class Resolver(Protocol):
 class Names(Protocol):
     """Looks up the display names of owners and tokens by their stored numbers.
 
-    It may also have the attribute `classes`: see `get_author_classes`.
+    It may also have `classes` and `adapted_exchange`: see the functions below.
     """
 
     def owner(self, number: int, /) -> str | None:
@@ -50,3 +53,9 @@ class Names(Protocol):
 def get_author_classes(names: Names | None) -> AuthorClasses:
     """Return the enums and record classes with which `names` decodes values."""
     return getattr(names, "classes", NO_CLASSES)
+
+
+def name_adapted_exchange(names: Names | None, number: int) -> str | None:
+    """Return an adapter as users see it, or None for any other app."""
+    look_up = getattr(names, "adapted_exchange", None)
+    return None if look_up is None else look_up(number)

@@ -12,7 +12,7 @@ from functools import cache
 from typing import Any
 
 from grail.contract.datatypes.abi import defined
-from grail.contract.datatypes.abi.names import NameLookup, Names, Resolver
+from grail.contract.datatypes.abi.names import NameLookup, Names, Resolver, name_adapted_exchange
 from grail.contract.datatypes.abi.types import ID_BITS, Kind, Scalar
 from grail.contract.language.texts import MAX_LONG_TEXT, MAX_TEXT, text_number, text_of
 from grail.display.amounts import AmountText, PriceText
@@ -282,13 +282,30 @@ class _App(_Token):
 
     def from_python(self, value: object, resolver: Resolver) -> int:
         is_nobody = value == "nobody" if isinstance(value, str) else getattr(value, "_is_plain", 0)
-        return 0 if is_nobody else resolver.app(value)
+        return 0 if is_nobody else self._resolve(value, resolver)
+
+    def _resolve(self, value: object, resolver: Resolver) -> int:
+        return resolver.app(value)
 
     def to_python(self, number: int, names: Names | None = None) -> str:
         return super().to_python(number, names) if number else OWNER.to_python(0, names)
 
     def brief(self, number: int, name_of: NameLookup) -> str:
         return TOKEN.brief(number, name_of) if number else "nobody"
+
+
+class _Exchange(_App):
+    """A `grail.Exchange`. Users pass and see the exchange, but its adapter is what is stored."""
+
+    written = "Exchange"
+    expected = "an exchange"
+    given_as = "an exchange, or its name"
+
+    def _resolve(self, value: object, resolver: Resolver) -> int:
+        return resolver.exchange(value)
+
+    def to_python(self, number: int, names: Names | None = None) -> str:
+        return name_adapted_exchange(names, number) or super().to_python(number, names)
 
 
 class _Digits(_Id):
@@ -451,6 +468,7 @@ SIZE = Internal("Size", "u64")
 JOURNAL = Internal("Journal", "u128")
 HIGH = Internal("High", "u128")
 APP = _App("AppId")
+EXCHANGE = _Exchange("ExchangeId")
 IDENTITY = Internal("Identity", "id")
 
 SCALARS: dict[str, Scalar] = {

@@ -78,7 +78,8 @@ class AbiType:
     @property
     def expected(self) -> str:
         """A valid value in words, for errors."""
-        return f"a {self.written}"
+        # A leading U is spoken as "you", as in U64.
+        return f"{'an' if self.written.startswith(tuple('AEIO')) else 'a'} {self.written}"
 
     @property
     def children(self) -> Mapping[str, Scalar]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import cache
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self
 
+from grail.contract.datatypes.abi.scalars import EXCHANGE
 from grail.contract.datatypes.values import NOBODY, Condition, Id, Token, misused
 from grail.contract.language.public_names import described
 from grail.contract.language.running import current_open_apps
@@ -33,6 +34,11 @@ class Interface(Protocol):
 def has_interface(hint: object) -> bool:
     """Return whether a type is an interface, or a class that implements one."""
     return isinstance(hint, type) and Interface in hint.__mro__
+
+
+def offers_swaps(declared: object) -> bool:
+    """Return whether a type is `grail.Exchange`, or derives from it. Others have its name too."""
+    return hasattr(declared, "_grail_is_exchange")
 
 
 def is_app_type(hint: object) -> bool:
@@ -81,7 +87,9 @@ class AppId(Id):
 @cache
 def make_app_id_class(declared: type) -> type[AppId]:
     """Return the class of the values whose annotation is an app's class or an interface."""
-    return type(AppId.__name__, (AppId,), {"OF": declared, "__module__": __name__})
+    # Descriptions record the name, so a wallet without the class knows where to put an adapter.
+    name = EXCHANGE.name if "_grail_is_exchange" in vars(declared) else AppId.__name__
+    return type(name, (AppId,), {"OF": declared, "__module__": __name__})
 
 
 def app_in(value: object, wanted: type) -> Any:
@@ -94,7 +102,8 @@ def app_in(value: object, wanted: type) -> Any:
             "pass an app from a field, a parameter or tx.deploy; for none, write grail.NOBODY",
         )
     declared, app_id = convert(value)
-    if wanted.__qualname__ not in {base.__qualname__ for base in declared.__mro__}:
+    is_derived = wanted.__qualname__ in {base.__qualname__ for base in declared.__mro__}
+    if not is_derived or (offers_swaps(wanted) and not offers_swaps(declared)):
         misused(
             f"got an app of {declared.__name__}, expected one of {wanted.__name__}",
             f"derive {declared.__name__} from {wanted.__name__}, or change one of the types",

@@ -235,7 +235,7 @@ class Trace(Renderable):
 
     def _label_calls(self) -> list[str]:
         """Number the user's own calls, if there are several. Apps make the others."""
-        steps = list(accumulate(not call.is_called for call in self.calls))
+        steps = list(accumulate(int(not call.is_called) for call in self.calls))
         labels = []
         for step, call in zip(steps, self.calls, strict=True):
             if call.is_called:
@@ -316,7 +316,11 @@ class CallTraceBuilder:
         """Return a call's trace. `rejection` is the error's message, if the app rejected it."""
         effects = call.effects
         run = call.replay.run if call.replay else None
-        lines = [_build_trace_line(statement) for statement in run.statements] if run else []
+        lines = [
+            _build_trace_line(statement)
+            for statement in (run.statements if run else ())
+            if not statement.frame.f_globals.get("IS_HIDDEN_IN_TRACES")
+        ]
         if call.private and call.arguments:
             lines = []
             no_lines_reason = "no lines: which of them ran may show a private argument"

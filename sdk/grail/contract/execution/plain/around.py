@@ -20,6 +20,8 @@ class CallContext(NamedTuple):
     waiting: PendingPayments
     apps: Mapping[str, ResolvedApp]
     resolver: AppResolver | None = None
+    prompt_token: int | None = None
+    """In a trial: callees' payments of this token `to=` the app arrive at once. Sats are 0."""
 
 
 class ResolvedApp(NamedTuple):
@@ -52,6 +54,14 @@ class InterfaceReply(NamedTuple):
 
     results: Sequence[int]
     gets: Mapping[int | None, int]
+
+
+class InterfaceCall(NamedTuple):
+    """A finished call through an interface. `callee` is the number of the app's own token."""
+
+    callee: int
+    request: InterfaceRequest
+    reply: InterfaceReply
 
 
 CalleeStub = Callable[[InterfaceRequest], InterfaceReply]

@@ -13,7 +13,7 @@ from grail.contract.datatypes.bytes32.traced import Bytes32
 from grail.contract.datatypes.composites.enums import Choice
 from grail.contract.datatypes.composites.packed import Packed, PlainPacked
 from grail.contract.datatypes.composites.runs import member_in
-from grail.contract.datatypes.declarations.app_values import AppId
+from grail.contract.datatypes.declarations.app_values import AppId, make_app_id_class, offers_swaps
 from grail.contract.datatypes.maps.declared import Root, Size
 from grail.contract.datatypes.maps.hashes import Hash
 from grail.contract.datatypes.signed.keys import PublicKey
@@ -158,7 +158,8 @@ def get_compiler_class(value: object) -> type | None:
     if isinstance(value, bytes):
         return Bytes32
     if isinstance(value, ids.PlainAppId):
-        return AppId
+        is_exchange = offers_swaps(value.OF)  # its type's name lets results show the exchange
+        return make_app_id_class(value.OF) if is_exchange else AppId
     if isinstance(value, ids.PlainLongText):
         return make_text_class(value.SIZE)
     if isinstance(value, str):

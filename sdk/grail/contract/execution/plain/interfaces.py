@@ -24,6 +24,7 @@ from grail.contract.datatypes.declarations.app_values import make_app_id_class
 from grail.contract.datatypes.values import Id, Text, Token, misused
 from grail.contract.execution.plain import numbers
 from grail.contract.execution.plain.around import (
+    InterfaceCall,
     InterfaceReply,
     InterfaceRequest,
     NestedCall,
@@ -34,6 +35,7 @@ from grail.contract.execution.plain.call import PlainCall
 from grail.contract.execution.plain.ids import PlainToken
 from grail.contract.execution.plain.other_apps import (
     check_one_action_per_app,
+    credit_prompt_payments,
     run_nested_call,
     settle_nested_call,
 )
@@ -50,11 +52,6 @@ def bind_interface_action(app: Any, name: str) -> Callable[..., Invoking]:
     def make_pending_call(*args: object, **kwargs: object) -> Invoking:
         tx = get_plain_call()
         pending = Invoking.of(app, name, args, kwargs)
-        types = pending.signature.parameters.values()
-        pending.given = _encode_values(
-            tx,
-            dict(zip(pending.given, zip(types, pending.given.values()))),  # noqa: B905
-        )
         if not tx.is_looking:
             tx.pending = [*tx.pending, pending]
         return pending
@@ -71,19 +68,23 @@ def _encode_values(tx: PlainCall, typed_values: Mapping[str, tuple[Any, Any]]) -
 
 def invoke_interface_action(tx: PlainCall, pending: Invoking, pay: object, get: object) -> object:
     """Call an action of an app value within bounds, and return its result."""
-    call_text = pending.written
+    messages = rules.format_bound_messages(pending, pay)
+    call_text = messages.label
     signature = pending.signature
+    # As in a circuit, the arguments are read now, and not when the action was named.
+    typed_values = zip(signature.parameters.values(), pending.given.values(), strict=True)
+    arguments = _encode_values(tx, dict(zip(pending.given, typed_values, strict=True)))
     min_amounts = dict[int | None, int]()
     bounds = rules.read_bounds(pay, get)
     keys = [None if b.token is SATS else PlainToken.assigned(b.token).number for b in bounds]
     source_bound_count = tx.inputs[0].bound_counts.get(pending.line, 0)
     if len({*keys}) < max(len(keys), source_bound_count):
-        raise Refusal(rules.DUPLICATE_BOUND.format(call_text))
+        raise Refusal(messages.duplicate)
     for key, bound in zip(keys, bounds, strict=True):
         min_amounts[key] = int(numbers.to_u64(bound.amount)) * (-1 if bound.is_maximum else 1)
-    reply = _execute_request(
-        tx, pending, InterfaceRequest(signature, list(pending.given.values()), min_amounts)
-    )
+    request = InterfaceRequest(signature, list(arguments.values()), min_amounts)
+    reply = _execute_request(tx, pending, request, call_text)
+    tx.interface_calls = [*tx.interface_calls, InterfaceCall(pending.app.number, request, reply)]
     for token, units in reply.gets.items():
         if units and token not in min_amounts:
             token_name = "sats" if token is None else tx.types[Token].read(token)
@@ -91,16 +92,17 @@ def invoke_interface_action(tx: PlainCall, pending: Invoking, pay: object, get: 
     for (token, limit), bound in zip(min_amounts.items(), bounds, strict=True):
         if (units := reply.gets.get(token, 0)) < limit:
             if bound.is_maximum:
-                raise Refusal(
-                    rules.TAKES_MORE.format(call_text), compared=(-units, "at most", -limit)
-                )
-            raise Refusal(rules.GIVES_LESS.format(call_text), compared=(units, "at least", limit))
+                raise Refusal(messages.takes_more, compared=(-units, "at most", -limit))
+            raise Refusal(messages.gives_less, compared=(units, "at least", limit))
     settle_nested_call(tx, reply.gets, call_text)
+    credit_prompt_payments(tx)
     pairs = zip(signature.results, reply.results, strict=True)
     return signature.result([tx.types[type_].read(number) for type_, number in pairs])
 
 
-def _execute_request(tx: PlainCall, pending: Invoking, request: InterfaceRequest) -> InterfaceReply:
+def _execute_request(
+    tx: PlainCall, pending: Invoking, request: InterfaceRequest, label: str
+) -> InterfaceReply:
     callee_token = pending.app.number
     callers = (*_callers.get(), tx.own[0])
     name = tx.types[Token].read(callee_token)
@@ -108,7 +110,7 @@ def _execute_request(tx: PlainCall, pending: Invoking, request: InterfaceRequest
         raise Refusal(rules.REENTRY.format(name))
     callee = tx.around.resolver.find(callee_token) if tx.around and tx.around.resolver else None
     if callee is None:
-        raise Refusal(rules.NO_APP.format(pending.written))
+        raise Refusal(rules.NO_APP.format(label))
     if not isinstance(callee, ResolvedApp):
         return callee(request)
     signature = callee.app.layout.offers.get(pending.name)

@@ -12,6 +12,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from grail.contract.app_class.utxo_classes import TokenRef
+from grail.protocol.charms.fact_list import OWN
 from grail.zk.circuit import Field
 from grail.zk.location import centered
 from grail.zk.r1cs import MODULUS, ONE
@@ -43,6 +44,8 @@ def find_refunded_payments(transfers: Sequence[Move]) -> Iterator[tuple[Move, Mo
         refunds = [transfer for transfer in account_transfers if transfer.sign < 0]
         if not payment.amount.terms or not refunds:
             continue
+        if payment.account[1] == OWN and account_transfers[-1] is payment:
+            continue  # an app burns the shares that it holds by paying them out first
         total: Counter[int] = Counter()
         for transfer in account_transfers:
             total.update({wire: transfer.sign * n for wire, n in transfer.amount.terms.items()})

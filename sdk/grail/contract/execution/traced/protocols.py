@@ -36,6 +36,9 @@ class Brought(Protocol):
 class Others(Protocol):
     """The app fields of one run. `traced.interfaces` has the implementation."""
 
+    third_reads: list[tuple[str, str]]
+    rounded_results: list[tuple[tuple[str, int], str]]
+
     def coin(self, name: str, coin_class: type[Held], app_field: str) -> object:
         """Return the argument `name`, a coin of the app that `app_field` names."""
 

@@ -7,10 +7,9 @@ change of each balance, against which the wallet checks the transaction that it 
 from __future__ import annotations
 
 import inspect
-import secrets
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, fields, replace
+from dataclasses import dataclass
 from typing import Annotated, Any, get_type_hints
 
 import msgspec
@@ -28,11 +27,14 @@ from grail.page.api.balance_rows import (
     make_reader,
 )
 from grail.page.api.cards import offers
+from grail.page.api.cards.consents import add_fee_warning, add_wallet_rejection
+from grail.page.api.cards.dry_runs import draft_request
 from grail.page.api.cards.offers import FEE_MARGIN_DIVISOR, Offer
 from grail.page.api.pending import list_cancelled
-from grail.page.api.values import Change, DryRun, Rows, open_local_wallet, read_balance_limits
-from grail.payments.balance_change import SATS, BalanceChange, Drafted
+from grail.page.api.values import Change, Rows, open_local_wallet, read_balance_limits
+from grail.payments.balance_change import ALL_SATS, SATS, BalanceBounds, BalanceChange
 from grail.user_input.quantities import MAX
+from grail.wallet.coins import INPUT_VSIZE
 from grail.web.api import ApiCall, Endpoint, Max
 from grail.web.error_texts import Reader
 
@@ -44,6 +46,7 @@ OFFERS: Mapping[str, Callable[[ApiCall, Any], Awaitable[Offer]]] = {
     "peg-out": offers.offer_peg_out,
     "cancel": offers.offer_cancellation,
     "swap": offers.offer_swap,
+    "together": offers.offer_steps,
     "apps/{app}/use/{action}": offers.offer_action,
     "apps/{app}/place": offers.offer_escrow,
     "apps/{app}/take-back": offers.offer_escrow_return,
@@ -58,6 +61,9 @@ OFFERS: Mapping[str, Callable[[ApiCall, Any], Awaitable[Offer]]] = {
 HIGH_SLIPPAGE = 500
 """Above these basis points, the user must confirm the slippage."""
 
+SPARE_INPUTS = 2
+"""The fee may always grow by that of so many inputs, since the wallet's coins may change."""
+
 _LIMIT_FIELDS = "min_out", "terms", "balance_limits"
 """The fields of a request that follow the market."""
 
@@ -69,11 +75,12 @@ Terms = dict[str, Any]
 class Card(Struct, kw_only=True):
     """What a paying route would do now, as texts, and the `terms` that hold it to them.
 
-    POST `terms` to the route, with an action's `arguments` added. They are null if the call cannot
-    be sent, and `button` then says why. `balance_changes` is what the wallet expects by token, with
-    its spendable `sats`. `rows` ends with the miners' fee, and `sats_rows` follow it. `numbers` has
-    the amounts without their units, for fields. If there is a `consent`, ask the user with it
-    first. `has_worsened` says that the `accepted` terms can no longer be met.
+    POST `terms` to the route, with an action's `arguments` or the `steps` added. They are null if
+    the call cannot be sent, and `button` then says why. `balance_changes` is what the wallet
+    expects by token, with its spendable `sats`. `rows` ends with the miners' fee, and `sats_rows`
+    follow it. `numbers` has the amounts without their units, for fields. If there is a `consent`,
+    ask the user with it first. `has_worsened` says that the `accepted` terms can no longer be
+    met.
     """
 
     terms: Terms | None = None
@@ -138,17 +145,20 @@ def make_card_endpoint(route: Endpoint) -> Endpoint:
 async def _make_card(call: ApiCall, route: Endpoint, offer: Offer, body: Any) -> Card:
     reader = make_reader(call, in_btc=body.in_btc)
     payer = "" if reader.is_visitor else body.wallet or ""
-    card = _describe_offer(offer, payer, reader)
     if offer.request is None:
-        return card
+        return _describe_offer(offer, payer, reader)
     if shortfall := _describe_shortfall(call, offer, payer, reader):
-        card.button = shortfall
-        return card
-    deal = await _make_deal(call, route, offer)
+        return msgspec.structs.replace(_describe_offer(offer, payer, reader), button=shortfall)
+    drafts = offer.drafts or await add_wallet_rejection(call, route, offer, reader)
+    deal = _make_deal(call, offer, drafts or await draft_request(call, route, offer.request))
+    has_worsened = False
     if body.accepted is not None and _may_be_worse(deal, body.accepted):
         kept_deal = await _keep_accepted(call, route, offer, deal, body.accepted)
-        card.has_worsened = kept_deal is None
+        has_worsened = kept_deal is None
         deal = kept_deal or deal
+    add_fee_warning(call, offer, deal.change)
+    card = _describe_offer(offer, payer, reader)
+    card.has_worsened = has_worsened
     _describe_deal(card, offer, deal, payer, reader)
     spent = {spend.coin.outpoint for draft in deal.drafts for spend in draft.spends}
     script = open_local_wallet(call.session, body.wallet).script
@@ -159,26 +169,17 @@ async def _make_card(call: ApiCall, route: Endpoint, offer: Offer, body: Any) ->
 # ---- the transaction and its limits
 
 
-async def _draft(call: ApiCall, route: Endpoint, request: Any) -> Sequence[Assembled]:
-    members = {member.name: getattr(call, member.name) for member in fields(call)}
-    # With a new key, the route takes the call for no earlier one.
-    dry_run = replace(DryRun(**members), once=f"card-{secrets.token_hex(16)}")
-    try:
-        await route.handle(dry_run, request)
-    except Drafted as drafted:
-        return drafted.drafts
-    raise AssertionError(f"{route.path} has ended without a draft")
-
-
 def _measure(call: ApiCall, request: Any, drafts: Sequence[Assembled]) -> BalanceChange:
     script = open_local_wallet(call.session, request.wallet).script
     return BalanceChange.from_drafts(drafts, script, call.session.labels)
 
 
-async def _make_deal(call: ApiCall, route: Endpoint, offer: Offer) -> _Deal:
-    drafts = offer.drafts or await _draft(call, route, offer.request)
+def _make_deal(call: ApiCall, offer: Offer, drafts: Sequence[Assembled]) -> _Deal:
     change = _measure(call, offer.request, drafts)
-    limits = _compute_limits(change, offer)
+    limits, _, all_sats = _compute_limits(change, offer, sum(draft.vsize for draft in drafts))
+    balance = open_local_wallet(call.session, offer.request.wallet).get_known_balance()[SATS]
+    if limits[SATS] < -balance <= change.sats:  # a margin must not promise more than there is
+        limits = {**limits, SATS: -balance}
     labels = call.session.labels
     # A name can pass to a newer token before the card is sent.
     by_id = {name if name == SATS else str(labels.token(name)): n for name, n in limits.items()}
@@ -186,27 +187,35 @@ async def _make_deal(call: ApiCall, route: Endpoint, offer: Offer) -> _Deal:
         part_limits = {name: str(min(units, 0)) for name, units in by_id.items()}
         request = msgspec.structs.replace(offer.request, balance_limits=part_limits)
         return _Deal(request, drafts, change, limits)
-    texts = {name: str(units) for name, units in by_id.items()}
+    texts = {name: str(units) for name, units in {**by_id, ALL_SATS: all_sats}.items()}
     request = msgspec.structs.replace(offer.request, balance_limits=texts)
     return _Deal(request, drafts, change, limits)
 
 
-def _compute_limits(change: BalanceChange, offer: Offer) -> dict[str, int]:
+def _compute_limits(change: BalanceChange, offer: Offer, vsize: int) -> BalanceBounds:
     limits = {name: units for name, units in offer.limits.items() if name != SATS}
     limits = {**change.tokens, **limits}
-    margin = change.fee // FEE_MARGIN_DIVISOR if change.sats and not offer.is_exact else 0
+    margin = token_output_margin = 0
+    if change.sats and not offer.is_exact:
+        spare_input_fee = SPARE_INPUTS * INPUT_VSIZE * change.fee // vsize
+        margin = max(change.fee // FEE_MARGIN_DIVISOR, spare_input_fee)
+        if offer.max_deducted_fee is not None:
+            margin = min(margin, offer.max_deducted_fee - change.fee)
+        # The draft may merge coins, but a block or another call changes which ones can be merged.
+        # At worst, each token that is not paid gets a new output, and no other output is freed.
+        new_outputs = sum(change.tokens.get(name, 0) >= 0 for name in limits)
+        token_output_margin = max(new_outputs * CARRIER - change.own_token_output_sats, 0)
     if SATS in offer.limits:
         margin += offer.gets[SATS] - offer.limits[SATS]
-    # An amount that may vary can leave a remainder, or another token, which needs an output.
-    if any(units <= 0 and units != change.tokens.get(name) for name, units in limits.items()):
-        margin += CARRIER
-    return {**limits, SATS: change.sats - margin}
+    limits[SATS] = change.sats - margin - token_output_margin
+    return BalanceBounds(limits, all_sats=change.all_sats - margin)
 
 
 def _to_terms(request: Any) -> Terms:
     """Return a request as JSON. Browsers store terms, and an action's arguments may be secret."""
     values = msgspec.structs.asdict(request)
     values.pop("arguments", None)
+    values.pop("steps", None)
     return {name: value for name, value in values.items() if value not in (None, UNSET)}
 
 
@@ -244,8 +253,8 @@ async def _keep_accepted(
         request = msgspec.convert(accepted, type(fresh.request))
         is_same_call = without_limits(request) == without_limits(fresh.request)
         if is_same_call and offer.fits(request) and not offer.drafts:
-            drafts = await _draft(call, route, request)
-            limits = read_balance_limits(call.session.labels, request.balance_limits or {})
+            drafts = await draft_request(call, route, request)
+            limits = read_balance_limits(call.session.labels, request.balance_limits or {}).limits
             if SATS in limits:
                 return _Deal(request, drafts, _measure(call, request, drafts), limits)
     return None
@@ -257,7 +266,7 @@ async def _keep_accepted(
 def _describe_offer(offer: Offer, payer: str, reader: Reader) -> Card:
     """Return a card without a transaction."""
     rows = [*iter_amount_rows(payer, offer.gets, offer.limits, reader), *offer.rows]
-    card = Card(button=offer.verb, rows=rows, **offer.details)
+    card = Card(button=offer.verb, rows=rows, consent=offer.consent, **offer.details)
     card.numbers = _format_numbers({**offer.gets, **offer.numbers}, reader)
     card.has_slippage = offer.slippage is not None
     if offer.slippage is not None and offer.slippage > HIGH_SLIPPAGE:

@@ -3,25 +3,38 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from typing import Annotated, Any
 
 from msgspec import UNSET, Meta, structs
 
-from grail.apps.zkbtc.peg_out_parts import check_total_fee
-from grail.client.chain.max_amount.whole_balance import WholeBalance
+from grail.apps.pool.price_impact import format_loss
+from grail.client.chain.liquidity.providers import read_provider
+from grail.client.chain.max_amount.chain_search import FEE_RESERVE
+from grail.client.chain.max_amount.whole_balance import QUOTE_INTENT, WholeBalance
 from grail.client.chain.peg_outs import draft_peg_outs
+from grail.client.chain.rosters import books as fetch_reserves
 from grail.client.liquidity.prices import format_significant
 from grail.client.liquidity.results import LiquidityQuote
 from grail.client.liquidity.terms import LiquidityTerms
+from grail.client.max_amount.remainders import make_empty_error
 from grail.display import amount
 from grail.display.key_figures import disambiguate_figure
 from grail.draft.assembled import Assembled
-from grail.draft.fee_limit import SHARE
+from grail.draft.fee_limit import SHARE, FeeLimit
 from grail.errors import InvalidInput
-from grail.page.api import actions, liquidity_calls, orders, pending, swaps, wallets
+from grail.page.api import (
+    actions,
+    liquidity,
+    liquidity_calls,
+    orders,
+    pending,
+    swaps,
+    together,
+    wallets,
+)
 from grail.page.api.balance_rows import Row, make_reader
 from grail.page.api.values import (
     AmountOrMax,
@@ -33,6 +46,8 @@ from grail.page.api.values import (
     open_local_wallet,
     read_slippage,
 )
+from grail.payments.pending_calls import list_pending_calls
+from grail.protocol.charms.app import App
 from grail.user_input.basis_points import PER_WHOLE
 from grail.user_input.quantities import MAX, SLIPPAGE, is_max_word
 from grail.web.api import ApiCall
@@ -45,11 +60,8 @@ HIGH_IMPACT_PERCENT = 3
 
 RATE_DIGITS = 5
 
-_NO_INTENT = b""
-"""With this intent, a `WholeBalance` counts only the coins that can be spent now."""
-
-_PLACEHOLDER_INTENT = b"card"
-"""The intent of no real call. With it, a play wallet also counts the coins that it would await."""
+ACCEPT_LOSS = "Accept this loss and send"
+ACCEPT_RISK = "Accept this risk and send"
 
 
 @dataclass
@@ -57,6 +69,10 @@ class Offer:
     """What a route offers, before its transaction is drafted. Tokens go by their names.
 
     - `request`: the body for the route. It is None for a visitor without a wallet.
+    - `unquoted_request`: the same call without the quote, if that makes the wallet trust `request`.
+    - `shares_draft`: whether both requests make the same transaction, so one dry run is enough.
+    - `consent`: the text of the second press, if the user must confirm the card's warnings.
+    - `is_trade`: whether the call is pointless if the miners' fee exceeds its amount.
     - `verb`: begins the button's text. With `names_payment`, the payment follows.
     - `gets`: the quoted amounts, for a card whose transaction cannot be drafted.
     - `limits`: the worst amounts that `request` accepts. Any other amount is fixed by the draft.
@@ -74,6 +90,10 @@ class Offer:
     request: Any
     verb: str
     names_payment: bool = False
+    unquoted_request: Any = None
+    shares_draft: bool = False
+    consent: str = ""
+    is_trade: bool = False
     gets: Mapping[str, int] = field(default_factory=dict)
     limits: Mapping[str, int] = field(default_factory=dict)
     rows: Sequence[Row] = ()
@@ -85,6 +105,23 @@ class Offer:
     sat_value: tuple[str, Fraction] | None = None
     fits: Callable[[Any], bool] = lambda _: True
     details: dict[str, Any] = field(default_factory=dict)
+
+
+def _omit_limits(wish: Paying) -> dict[str, Any]:
+    """Return the fields of a call with default limits. A large slippage would accept any loss."""
+    no_limits = dict.fromkeys(("slippage", "slippage_percent", "balance_limits"))
+    return structs.asdict(wish) | no_limits
+
+
+async def _measure_balance(call: ApiCall, wallet_name: str, token: App) -> int:
+    """Return what "max" stands for, and warn of what it leaves."""
+    if not wallet_name:
+        raise InvalidInput('"max" needs a wallet', hint="connect or choose one")
+    await call.session.refresh()
+    balance = WholeBalance(open_local_wallet(call.session, wallet_name), token, QUOTE_INTENT)
+    units = balance.initial_units or balance.measure()
+    call.warnings.extend(filter(None, [balance.describe_remainder()]))
+    return units
 
 
 # ---- payments and the peg
@@ -99,8 +136,14 @@ async def offer_payment(call: ApiCall, body: wallets.Payment) -> Offer:
     return offer
 
 
-async def offer_deposit(_: ApiCall, body: wallets.NewDeposit) -> Offer:
+async def offer_deposit(call: ApiCall, body: wallets.NewDeposit) -> Offer:
     """The card of a deposit, the first step of a peg-in."""
+    reserves = await fetch_reserves(call.session)
+    if (shortfall := reserves.supply - reserves.vault) > 0:
+        call.warnings.append(
+            f"A theft has left the vault {amount(shortfall)} short. Other holders of zkBTC may peg "
+            "out this deposit's bitcoin before you do."
+        )
     note = "The peg-in pays its own fee and a token output from this deposit."
     return Offer(body, "Deposit", names_payment=True, details={"notes": [note]})
 
@@ -122,14 +165,13 @@ async def offer_peg_out(call: ApiCall, body: wallets.PegOut) -> Offer:
     wallet = open_local_wallet(call.session, body.wallet)
     payee = wallet.script if body.to is None else call.session.payee(body.to)
     units = wallets.read_peg_out_amount(wallet, body)
-    burn, drafts = await draft_peg_outs(wallet, units, payee, body.fee_rate)
+    fee_limit = FeeLimit(body.fee_limit)
     if units == MAX:
-        balance = WholeBalance(wallet, call.session.zkbtc.token, _NO_INTENT)
-        call.warnings.extend(filter(None, [balance.describe_remainder()]))
+        units = await _measure_balance(call, body.wallet, call.session.zkbtc.token)
+    burn, drafts = await draft_peg_outs(wallet, units, payee, body.fee_rate, fee_limit)
     body = structs.replace(body, amount=str(burn), sats=UNSET)
     # The fee comes out of the payout, so only `fee_limit` binds it if another wallet is paid.
     # That limit replaces the default one, so it must not allow more.
-    check_total_fee(drafts, burn, body.fee_limit)
     fee = sum(draft.fee for draft in drafts)
     allowed_fee = burn // SHARE if body.fee_limit is None else body.fee_limit
     body = structs.replace(body, fee_limit=min(fee + fee // FEE_MARGIN_DIVISOR, allowed_fee))
@@ -139,10 +181,17 @@ async def offer_peg_out(call: ApiCall, body: wallets.PegOut) -> Offer:
     return offer
 
 
-async def offer_cancellation(_: ApiCall, body: pending.CancelRequest) -> Offer:
+async def offer_cancellation(call: ApiCall, body: pending.CancelRequest) -> Offer:
     """The card for cancelling a pending call."""
+    reader = make_reader(call, in_btc=body.in_btc or call.in_btc)
+    script = open_local_wallet(call.session, body.wallet).script
+    rows = [
+        ("cancels", pending.summarize_pending(call.session, each, reader))
+        for each in list_pending_calls(call.session)
+        if each.is_made_by(script) and str(each.txid) in (body.txid, *body.affects)
+    ]
     note = "This cancels the pending call, by spending one of its coins back to the wallet."
-    return Offer(body, "Send", details={"notes": [note]})
+    return Offer(body, "Cancel the call", rows=rows, details={"notes": [note]})
 
 
 # ---- swaps and orders
@@ -160,20 +209,13 @@ class SwapWish(Paying, kw_only=True):
     require_units: RequireUnits = False
 
 
-async def _measure_balance(call: ApiCall, wish: SwapWish) -> str:
-    if not wish.wallet:
-        raise InvalidInput('"max" needs a wallet', hint="connect or choose one")
-    await call.session.refresh()
-    wallet = open_local_wallet(call.session, wish.wallet)
-    balance = WholeBalance(wallet, call.session.labels.token(wish.give), _PLACEHOLDER_INTENT)
-    units = balance.initial_units or balance.measure()
-    call.warnings.extend(filter(None, [balance.describe_remainder()]))
-    return f"{units} units"
-
-
 async def offer_swap(call: ApiCall, body: SwapWish) -> Offer:
     """The card of a swap."""
-    size = await _measure_balance(call, body) if is_max_word(body.amount) else body.amount
+    size = body.amount
+    if is_max_word(size):
+        await call.session.refresh()  # the token may be new
+        token = call.session.labels.token(body.give)
+        size = f"{await _measure_balance(call, body.wallet, token)} units"
     slippage = read_slippage(None, body.slippage_percent)
     options: dict[str, Any] = {"require_units": body.require_units, "in_btc": body.in_btc}
     wish = swaps.Wish(body.give, body.get, size, pool=body.pool, slippage=slippage, **options)
@@ -198,19 +240,34 @@ async def offer_swap(call: ApiCall, body: SwapWish) -> Offer:
     ]
     offer = Offer(request if body.wallet else None, "Swap", names_payment=True, gets=gets)
     offer.rows, offer.slippage = rows, slippage
+    offer.is_trade = True
+    offer.unquoted_request = structs.replace(request, min_out=None)
+    offer.shares_draft = True
     offer.limits = {quote.get: int(quote.min_out)}
     call.warnings.extend(filter(None, [quote.warning]))
     if quote.has_high_cost:
-        offer.details["consent"] = f"Accept a loss of {quote.cost_percent} % and swap"
+        offer.consent = f"Accept a loss of {quote.cost_percent} % and swap"
     if float(quote.price_impact_percent) >= HIGH_IMPACT_PERCENT:
         offer.details["bad_rows"] = ["price impact"]
-    elif gets.get("zkBTC"):
-        # The swap's own rate values the miners' fee, so it must be near the market's.
-        [other] = gets.keys() - {"zkBTC"}
-        offer.sat_value = other, abs(Fraction(gets[other], gets["zkBTC"]))
+    else:  # the swap's own rate values the miners' fee, so it must be near the market's
+        offer.sat_value = _find_sat_value(gets)
     if quote.order_blocks is not UNSET:
         offer.details["order_blocks"] = quote.order_blocks
     return offer
+
+
+def _find_sat_value(equal_amounts: Mapping[str, int | Fraction]) -> tuple[str, Fraction] | None:
+    """Return an offer's `sat_value`, from amounts of two tokens that are worth the same."""
+    if len(equal_amounts) != 2 or "zkBTC" not in equal_amounts or not all(equal_amounts.values()):
+        return None
+    [other] = equal_amounts.keys() - {"zkBTC"}
+    return other, abs(Fraction(equal_amounts[other], equal_amounts["zkBTC"]))
+
+
+def _find_pool_sat_value(names: Iterable[str], price: float | None) -> tuple[str, Fraction] | None:
+    """`price` is in units of the pool's second token per unit of its first."""
+    first, second = names
+    return _find_sat_value({first: 1, second: Fraction(price or 0)})
 
 
 def _format_rate(gets: Mapping[str, int], reader: Reader) -> str:
@@ -252,14 +309,26 @@ async def offer_order(call: ApiCall, body: orders.OrderToPreview) -> Offer:
             ("when filled, at least", reader.format_amount(terms.least, bought.name)),
         ],
         numbers={bought.name: terms.least},
-        details={"notes": [note], "consent": "Accept this loss and send" if loss else ""},
+        consent=ACCEPT_LOSS if loss else "",
+        is_trade=True,
+        sat_value=_find_sat_value({sold.name: units, bought.name: max(amount_out, terms.least)}),
+        details={"notes": [note]},
     )
 
 
-async def offer_order_cancellation(_: ApiCall, body: orders.OfOrder) -> Offer:
+async def offer_order_cancellation(call: ApiCall, body: orders.OfOrder) -> Offer:
     """The card for cancelling an order."""
+    order = await orders.read_requested_order(call, body.order)
+    reader = make_reader(call, in_btc=body.in_btc)
+    direction = order.direction.with_btc() if body.in_btc else order.direction
+    sold = reader.format_amount(order.amount_in, direction.sold.name)
+    bought = reader.format_amount(order.least, direction.bought.name)
+    rows = [
+        ("order", f"sell {sold} for at least {bought}"),
+        ("limit price", replace(order, direction=direction).format_limit_price()),
+    ]
     note = "This cancels the order, and returns its tip and the sats of its token output."
-    return Offer(body, "Send", details={"notes": [note]})
+    return Offer(body, "Cancel the order", rows=rows, details={"notes": [note]})
 
 
 # ---- liquidity
@@ -274,9 +343,19 @@ def _offer_liquidity(call: ApiCall, quote: LiquidityQuote, request: Any, slippag
         limits[shares] = math.floor(quote.size * (1 - Fraction(slippage, PER_WHOLE)))
     offer = Offer(request, "Add liquidity", gets=quote.gets, limits=limits, slippage=slippage)
     offer.rows = quote.format_card_rows(slippage)
-    if quote.loss_warning:
-        offer.details["consent"] = "Accept this loss and send"
+    offer.is_trade = is_deposit
+    if not quote.loss_warning:
+        offer.sat_value = _find_pool_sat_value(quote.gets, quote.terms.price)
+    elif quote.loss_bps is None:
+        offer.consent = ACCEPT_RISK
+    else:
+        offer.consent = f"Accept a loss of {format_loss(quote.loss_bps)} and send"
     return offer
+
+
+async def _has_unconfirmed_calls(call: ApiCall) -> bool:
+    """Whether others have just used the pool. A quote has all guards but that against them."""
+    return (await liquidity.open_requested_pool(call)).pool_in_block() is not None
 
 
 def _read_liquidity_slippage(
@@ -287,16 +366,26 @@ def _read_liquidity_slippage(
 
 async def offer_liquidity_deposit(call: ApiCall, body: liquidity_calls.DepositWish) -> Offer:
     """The card for adding liquidity."""
-    quote = await liquidity_calls.make_deposit_quote(call, body)
+    try:
+        quote = await liquidity_calls.make_deposit_quote(call, body)
+    except InvalidInput as error:
+        if body.amounts != MAX or error.error_code != "amount_needed":
+            raise
+        # No typed amount would help, since the wallet has none of this token.
+        unit = make_reader(call, in_btc=body.in_btc).get_unit(error.details["token"])
+        raise make_empty_error(unit) from error
     slippage = _read_liquidity_slippage(body)
     request = liquidity_calls.LiquidityDeposit(
         wallet=body.wallet,
+        price_unit=body.price_unit,
         terms=quote.terms.encode(),
         slippage=slippage,
         fee_rate=body.fee_rate,
         in_btc=body.in_btc,
     )
     offer = _offer_liquidity(call, quote, request if body.wallet else None, slippage)
+    if await _has_unconfirmed_calls(call):
+        offer.unquoted_request = liquidity_calls.LiquidityDeposit(**_omit_limits(body))
     # A position's fees may exceed the payment, and what the wallet gets is no amount to add.
     offer.numbers = {name: 0 for name, units in quote.gets.items() if units > 0}
 
@@ -325,12 +414,15 @@ async def offer_liquidity_removal(call: ApiCall, body: liquidity_calls.RemovalWi
     slippage = _read_liquidity_slippage(body)
     request = liquidity_calls.LiquidityRemoval(
         wallet=body.wallet,
+        price_unit=body.price_unit,
         terms=quote.terms.encode(),
         slippage=slippage,
         fee_rate=body.fee_rate,
         in_btc=body.in_btc,
     )
     offer = _offer_liquidity(call, quote, request, slippage)
+    if await _has_unconfirmed_calls(call):
+        offer.unquoted_request = liquidity_calls.LiquidityRemoval(**_omit_limits(body))
     part = (body.part or "").replace("%", " %")
     offer.verb = f"Remove {part}"
     offer.fits = lambda earlier: _decode_terms(earlier.terms).size == quote.size
@@ -338,10 +430,12 @@ async def offer_liquidity_removal(call: ApiCall, body: liquidity_calls.RemovalWi
     return offer
 
 
-async def offer_fee_collection(_: ApiCall, body: liquidity_calls.FeeCollection) -> Offer:
+async def offer_fee_collection(call: ApiCall, body: liquidity_calls.FeeCollection) -> Offer:
     """The card for collecting a position's fees."""
     rows = [] if body.position is None else [("position", str(body.position))]
-    return Offer(body, "Send", rows=rows)
+    provider = read_provider(await liquidity.open_requested_pool(call))
+    sat_value = _find_pool_sat_value(provider.market.names, provider.price)
+    return Offer(body, "Collect fees", rows=rows, sat_value=sat_value)
 
 
 # ---- other apps
@@ -355,17 +449,37 @@ async def offer_action(call: ApiCall, body: actions.Trial) -> Offer:
         "metric_rows": preview.metric_rows,
         "change_rows": preview.change_rows,
         "limit_warnings": preview.limit_warnings,
-        "consent": "Accept this loss and send" if preview.loss_warning else "",
         "max": preview.max,
     }
+    paid_tokens = [name for name, units in preview.gets.items() if int(units) < 0]
+    if preview.max is not UNSET and preview.max.payment == "in" and paid_tokens == ["sats"]:
+        details["notes"] = [f"Max leaves at least {amount(FEE_RESERVE)}, for later fees."]
     return Offer(
         actions.Use(**structs.asdict(body), preview=preview.id),
         "Send",
+        unquoted_request=actions.Use(**_omit_limits(body)),
+        consent=ACCEPT_LOSS if preview.loss_warning else ACCEPT_RISK if preview.risks else "",
         gets={name: int(units) for name, units in preview.gets.items()},
         limits={name: int(units) for name, units in preview.limits.items()},
         rows=rows,
         slippage=read_slippage(body.slippage, body.slippage_percent) if preview.limits else None,
         details=details,
+    )
+
+
+async def offer_steps(call: ApiCall, body: together.StepsWish) -> Offer:
+    """The card of several steps in one transaction."""
+    preview, rows = await together.preview_with_step_rows(call, body)
+    unquoted_request = structs.replace(together.StepsRequest(**_omit_limits(body)), at_least={})
+    return Offer(
+        together.StepsRequest(**structs.asdict(body), preview=preview.id),
+        "Send",
+        unquoted_request=unquoted_request,
+        consent=ACCEPT_RISK if preview.risks else "",
+        gets={name: int(units) for name, units in preview.gets.items()},
+        limits={name: int(units) for name, units in preview.limits.items() if name in preview.gets},
+        rows=rows,
+        slippage=read_slippage(body.slippage, body.slippage_percent),
     )
 
 

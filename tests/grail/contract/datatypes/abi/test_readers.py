@@ -16,7 +16,7 @@ import grail
 from grail import U64, Guarded, PooledApp, action
 from grail.contract.datatypes.abi.composites import GuardedCoinsType, NoteType
 from grail.contract.datatypes.abi.parsing import Scope, parse_parameter_type
-from grail.contract.datatypes.abi.scalars import APP, SCALARS, Internal
+from grail.contract.datatypes.abi.scalars import APP, EXCHANGE, SCALARS, Internal
 from grail.contract.datatypes.values import text_number
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput
@@ -121,6 +121,7 @@ def test_a_seal_is_also_given_by_its_secret_and_no_error_repeats_that(world):
 def test_each_registered_type_is_tested_here(simulation):
     tested = {simulation.opened(name)[1].method("put").types["value"] for name in TYPES}
     tested.add(APP)  # the table of pairs reads it: it needs an app with an interface
+    tested.add(EXCHANGE)  # tests/grail/apps/exchange reads it: it needs a deployed exchange
     assert tested == {each for each in SCALARS.values() if not isinstance(each, Internal)}
 
 

@@ -1,23 +1,31 @@
-"""Sends the deploy of an app with own tokens: its origin coin, each minter, and then the app.
+"""Sends the deploy of an app that needs other new apps: minters of own tokens, or adapters.
 
-`apps/own_tokens.py` explains this order. Only the last transaction pays more than a fee.
+The order is: the origin coin and each minter, as `apps/own_tokens.py` explains; each adapter; and
+then the app. Only the last transaction pays more than a fee.
 """
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import partial
+from types import MappingProxyType
 
 from grail import codec
 from grail.calls.user_warnings import warn
+from grail.client.adapters.arguments import insert_adapters
 from grail.client.arguments.app_arguments import Arguments
 from grail.client.async_app import ActionOperation, AsyncDeployedApp
-from grail.client.chain.apps import local_trust, own_tokens
+from grail.client.chain.apps import known_adapters, local_trust, own_tokens
+from grail.client.chain.apps.uploading import NewApp, upload_new_apps
 from grail.contract import shipped_cache
 from grail.contract.app_class.call import DEPLOY
+from grail.contract.app_class.swaps import EXCHANGE_FIELD
+from grail.contract.circuits.keys.key_file import has_seeded_keys
 from grail.contract.compiled.description import Description
 from grail.contract.datatypes.own_tokens.fields import make_token_names
-from grail.errors import InvalidInput
+from grail.draft.assembled import Assembled
+from grail.errors import GrailError, InsufficientFunds, InvalidInput
 from grail.payments.multipart.progress import list_progress
 from grail.payments.multipart.records import MultipartRecord
 from grail.payments.multipart.sending import PartSender, open_parts
@@ -25,7 +33,7 @@ from grail.payments.operation import make_intent, require_idempotency_keys
 from grail.payments.prepared_store import NewContract
 from grail.payments.receipt import Receipt
 from grail.payments.recovery import has_paid
-from grail.payments.send import Payer, send
+from grail.payments.send import Payer, retry_while_coins_locked, send
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract, identity_of, script_fe
 from grail.types import OutPoint
@@ -33,7 +41,17 @@ from grail.wire import Serializable
 
 KIND = "deploy"
 
-NewApp = tuple[AsyncDeployedApp, Receipt]
+
+@dataclass(frozen=True)
+class AdapterTerms(Serializable):
+    """The adapter of an exchange, which is given as a decimal number.
+
+    `identity` is that of an adapter that existed before the call, or None if the call deploys one.
+    """
+
+    exchange: str
+    vk: bytes
+    identity: bytes | None
 
 
 @dataclass(frozen=True)
@@ -41,7 +59,7 @@ class DeployTerms(Serializable):
     """What Retry needs to finish a deploy without the app's class.
 
     `token_fields` names the own tokens. `inputs` has the arguments as decimal numbers, or is None
-    if only a repeat of the call can supply them.
+    if only a repeat of the call can supply them. `adapters` has those of the exchanges among them.
     """
 
     vk: bytes
@@ -53,11 +71,22 @@ class DeployTerms(Serializable):
     fee_limit: int | None
     inputs: tuple[tuple[str, str], ...] | None = None
     decimals: int = 0
+    adapters: tuple[AdapterTerms, ...] = ()
 
     @classmethod
     def from_record(cls, record: MultipartRecord) -> DeployTerms:
         """Read the terms of a stored deploy."""
         return cls.from_fields(codec.decode(record.arguments, max_bytes=len(record.arguments)))
+
+    @property
+    def missing_adapters(self) -> list[AdapterTerms]:
+        """The adapters that the call deploys."""
+        return [adapter for adapter in self.adapters if adapter.identity is None]
+
+    @property
+    def first_adapter_index(self) -> int:
+        """The number of parts before the adapters: the origin coin and the minters, if any."""
+        return len(self.token_fields) + bool(self.token_fields)
 
     def with_public_arguments(self, app: Description, arguments: Arguments) -> DeployTerms:
         """Add the arguments, unless one is private: no secret is written to disk."""
@@ -68,23 +97,27 @@ class DeployTerms(Serializable):
 
 
 @dataclass(frozen=True)
-class OwnTokenDeploy:
-    """One run of such a deploy. `step_key` begins the keys of the first steps, if they need any."""
+class MultipartDeploy:
+    """One run of such a deploy. `step_key` begins the keys of the first steps, if they need any.
+
+    `arguments` has exchanges in the place of adapters. `adapter_rules` has the missing ones by vk.
+    """
 
     wallet: Payer
     handle: AsyncDeployedApp
-    minter: Description
+    minter: Description | None
     arguments: Arguments
     terms: DeployTerms
     step_key: str | None = None
+    adapter_rules: Mapping[bytes, Description] = MappingProxyType({})
 
     @classmethod
-    def from_record(cls, wallet: Payer, record: MultipartRecord) -> OwnTokenDeploy:
+    def from_record(cls, wallet: Payer, record: MultipartRecord) -> MultipartDeploy:
         """Read an interrupted deploy. Raises `InvalidInput` if its arguments were not stored."""
         terms = DeployTerms.from_record(record)
         session = wallet.session
         app, minter = (_load_description(session, vk) for vk in (terms.vk, terms.minter_vk))
-        if terms.inputs is None or app is None or minter is None:
+        if terms.inputs is None or app is None or (terms.token_fields and minter is None):
             raise InvalidInput(
                 f"the {record.what} is not finished, and a retry is missing its private arguments, "
                 "its ceremony's keys or its app's files",
@@ -112,22 +145,89 @@ class OwnTokenDeploy:
             else:
                 has_ended = parts.progress.has_ended
             if has_ended:
-                return {}, await self._send_app(parts, first_draft, {})
+                return {}, await self._with_stored_parts(parts)._send_app(parts, first_draft, {})  # noqa: SLF001
             if parts.record is None:
+                if terms.missing_adapters:
+                    await self._check_affordable(first_draft)
                 drop_replaced_deploys(wallet, self.handle.description, terms.name, terms.once)
-            with require_idempotency_keys(required=False):  # these steps pay only fees
+            return await self._begin_parts(parts)._send_parts(parts, first_draft)  # noqa: SLF001
+
+    async def _check_affordable(self, app: ActionOperation) -> None:
+        """Raise if the wallet cannot pay what `start` takes, or if its fee is above the limit."""
+        session, script = self.wallet.session, self.wallet.account.script
+
+        async def build() -> Assembled:
+            return app.build(session.purse(script, fee_rate=self.terms.fee_rate))
+
+        try:
+            assembled = await retry_while_coins_locked(session, script, build)
+        except InsufficientFunds:
+            raise
+        except GrailError:
+            return  # this draft lacks its own tokens, and sending it may merge coins first
+        app.fee_limit.check(assembled.fee, assembled.vsize)
+
+    def _with_stored_parts(self, parts: PartSender) -> MultipartDeploy:
+        """A repeat finds the adapters that are paid, but they remain parts of the call."""
+        if parts.record is None:
+            return self
+        adapters = DeployTerms.from_record(parts.record).adapters
+        return replace(self, terms=replace(self.terms, adapters=adapters))
+
+    def _with_new_adapters(self, record: MultipartRecord) -> MultipartDeploy:
+        """Drop the parts whose adapters others have deployed since, unless one was attempted."""
+        session, terms = self.wallet.session, self.terms
+        first_unsent = max((attempt.index + 1 for attempt in record.attempts), default=0)
+        adapters = {adapter.exchange: adapter for adapter in terms.adapters}
+        for adapter in terms.missing_adapters[max(first_unsent - terms.first_adapter_index, 0) :]:
+            token = session.ledger.token(int(adapter.exchange))
+            if token and (
+                found := known_adapters.find_adapter(session, token.contract, [adapter.vk])
+            ):
+                adapters[adapter.exchange] = replace(adapter, identity=found.identity)
+        return replace(self, terms=replace(terms, adapters=tuple(adapters.values())))
+
+    def _begin_parts(self, parts: PartSender) -> MultipartDeploy:
+        """Store the call, and return it with the parts that its record has."""
+        if parts.record is not None and self.terms.token_fields and self._is_origin_lost(parts):
+            parts.discard()
+        call = self._with_stored_parts(parts)
+        if parts.record is not None:
+            call = call._with_new_adapters(parts.record)  # noqa: SLF001 -- the same class
+            parts.update(arguments=codec.encode(call.terms.fields()), total=call._last_index + 1)  # noqa: SLF001
+        elif self._last_index:
+            what = _format_call_name(self.handle.description)
+            parts.begin(KIND, what, codec.encode(self.terms.fields()), self._last_index + 1)
+        return call
+
+    async def _send_parts(
+        self, parts: PartSender, first_draft: ActionOperation
+    ) -> tuple[dict[str, NewApp], Receipt]:
+        terms = self.terms
+        origin = None
+        minters = dict[str, NewApp]()
+        with require_idempotency_keys(required=False):  # these steps pay only fees
+            if terms.token_fields:
                 origin = await self._create_origin(parts)
-                minters = {
-                    field: await self._deploy_minter(parts, origin, field)
-                    for field in terms.token_fields
-                }
-            await wallet.session.refresh()
-            ids = {field: minter.contract.token.fe for field, (minter, _) in minters.items()}
-            operation = await self._plan_app(own_tokens.with_token_ids(self.arguments, ids))
-            build = own_tokens.pin_first_input(origin, operation.build)
-            # A repeat knows no token ids yet, so they are not part of the call's identity.
-            operation = replace(operation, build=build, identity=first_draft.identity)
-            return minters, await self._send_app(parts, operation, minters)
+                for field in terms.token_fields:
+                    minters[field] = await self._deploy_minter(parts, origin, field)
+            adapters = {
+                int(adapter.exchange): (
+                    await self._provide_adapter(parts, origin, adapter)
+                ).token.fe
+                for adapter in terms.adapters
+            }
+        await self.wallet.session.refresh()
+        ids = {field: minter.contract.token.fe for field, (minter, _) in minters.items()}
+        arguments = insert_adapters(own_tokens.with_token_ids(self.arguments, ids), adapters)
+        operation = await self._plan_app(arguments)
+        if origin is not None:
+            operation = replace(
+                operation, build=own_tokens.pin_first_input(origin, operation.build)
+            )
+        # A repeat knows no new ids yet, so they are not part of the call's identity.
+        operation = replace(operation, identity=first_draft.identity)
+        return minters, await self._send_app(parts, operation, minters)
 
     def list_new_contracts(self, minters: dict[str, NewApp]) -> tuple[NewContract, ...]:
         """Return the app and its minters, with their names."""
@@ -141,7 +241,7 @@ class OwnTokenDeploy:
 
     @property
     def _last_index(self) -> int:
-        return len(self.terms.token_fields) + 1
+        return self.terms.first_adapter_index + len(self.terms.missing_adapters)
 
     async def _plan_app(self, arguments: Arguments) -> ActionOperation:
         fee_limit = self.terms.fee_limit
@@ -158,15 +258,7 @@ class OwnTokenDeploy:
         return await parts.send(self._last_index, operation, send_app)
 
     async def _create_origin(self, parts: PartSender) -> OutPoint:
-        """Return the coin from which the app gets its id. Start again if the first one is lost."""
-        arguments = codec.encode(self.terms.fields())
-        if parts.record is not None and self._is_origin_lost(parts):
-            parts.discard()
-        if parts.record is None:
-            what = _format_call_name(self.handle.description)
-            parts.begin(KIND, what, arguments, self._last_index + 1)
-        else:
-            parts.update(arguments=arguments)
+        """Return the coin from which the app gets its id."""
         terms = self.terms
         operation = own_tokens.plan_origin_coin(
             self.wallet, self.handle.description, terms.fee_limit
@@ -178,7 +270,7 @@ class OwnTokenDeploy:
     def _is_origin_lost(self, parts: PartSender) -> bool:
         """Whether the origin coin is spent, or may not be the one that the minters have."""
         progress = parts.progress
-        if self._last_index in progress.paid_parts:
+        if progress.record.total - 1 in progress.paid_parts:
             return False
         attempts = progress.record.attempts
         origin = progress.paid_parts.get(0)
@@ -194,6 +286,7 @@ class OwnTokenDeploy:
 
         wallet, terms = self.wallet, self.terms
         session = wallet.session
+        assert self.minter is not None
         local_trust.record_deploy(session, self.minter, OwnTokenMinter)
         owner = session.context().guard(Contract(identity_of(origin), terms.vk)).script_pubkey
         session.ledger.add_owner_script(owner)
@@ -208,6 +301,40 @@ class OwnTokenDeploy:
         tx = await session.known(receipt.txid)
         app.contract = Contract(identity_of(tx.inputs[0].outpoint), terms.minter_vk)
         return app, receipt
+
+    async def _provide_adapter(
+        self, parts: PartSender, origin: OutPoint | None, adapter: AdapterTerms
+    ) -> Contract:
+        """Return an adapter, after deploying it if that is a part of this call."""
+        if adapter.identity is not None:
+            return Contract(adapter.identity, adapter.vk)
+        wallet, terms = self.wallet, self.terms
+        session = wallet.session
+        rules = self.adapter_rules.get(adapter.vk) or _load_description(session, adapter.vk)
+        if rules is None:
+            raise InvalidInput(
+                f"the {_format_call_name(self.handle.description)} is not finished, and this "
+                "machine no longer has its adapter's files",
+                hint="run wallet.give_up(), or `grail give-up`, and deploy again",
+            )
+        app = AsyncDeployedApp(session, rules, Contract(bytes(32), adapter.vk))
+        arguments = Arguments((), {EXCHANGE_FIELD: int(adapter.exchange)})
+        operation = await app.call(wallet, DEPLOY, arguments, fee_limit=terms.fee_limit, slippage=0)
+        operation = replace(operation, creates=(NewContract(adapter.vk, None),))
+        if origin is not None:
+            operation = replace(operation, build=own_tokens.exclude_coin(origin, operation.build))
+        key = self.step_key and f"{self.step_key} adapter {adapter.exchange}"
+        send_adapter = partial(app.send, wallet, once=key, fee_rate=terms.fee_rate)
+        index = terms.first_adapter_index + terms.missing_adapters.index(adapter)
+        receipt = await parts.send(index, operation, send_adapter)
+        tx = await session.known(receipt.txid)
+        app.contract = Contract(identity_of(tx.inputs[0].outpoint), adapter.vk)
+        if (exchange := session.ledger.token(int(adapter.exchange))) is not None:
+            known_adapters.give_name(session, exchange.contract, app.contract)
+        # Other deployers may use it at once, even if the rest of this call is never sent.
+        has_keys = not has_seeded_keys(rules.compiled.bundle)
+        await upload_new_apps(wallet, [(app, receipt)], (), has_keys=has_keys)
+        return app.contract
 
 
 def drop_replaced_deploys(

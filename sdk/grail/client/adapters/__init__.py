@@ -1,0 +1,1 @@
+"""The adapters through which apps trade on an exchange, on any network."""

@@ -1,0 +1,140 @@
+"""Finds an exchange's adapter on a chain, among those whose rules this machine has compiled.
+
+Anybody can deploy an app with an adapter's name, so only its id counts. The file `VK.adapters`
+has the adapters' vks for the exchanges with that vk, so a later program needs no class.
+"""
+
+from __future__ import annotations
+
+from grail.runtime.lazy_imports import NON_STANDARD_MODULES
+
+__lazy_modules__ = NON_STANDARD_MODULES
+
+from collections.abc import Collection
+from contextlib import suppress
+from itertools import batched
+
+from grail.client.adapters.naming import AdaptedExchange, choose_adapter_name, make_unadapted_error
+from grail.client.chain.apps import lookalikes, related_apps
+from grail.contract.app_class.swaps import TRADE_SIGNATURE
+from grail.contract.circuits.keys.key_file import has_seeded_keys
+from grail.contract.compiled.adapters import get_exchange_index, looks_like_adapter
+from grail.contract.compiled.description import Description
+from grail.contract.compiled.description_checks.sales import list_swap_sales
+from grail.draft.app_call import AppOnChain
+from grail.draft.draft import CARRIER
+from grail.errors import GrailError
+from grail.payments.session import Session
+from grail.protocol.charms.app import Contract, identity_of
+from grail.storage.store import APPS
+from grail.wallet.named_values import TokenName
+
+_VK_BYTES = 32
+
+
+def record_adapter_vk(session: Session, exchange_vk: bytes, adapter_vk: bytes) -> None:
+    """Remember what the adapter's class for an exchange has compiled to."""
+    if adapter_vk not in (vks := list_adapter_vks(session, exchange_vk)):
+        session.store.write(_make_path(exchange_vk), b"".join([*vks, adapter_vk]))
+
+
+def list_adapter_vks(session: Session, exchange_vk: bytes) -> list[bytes]:
+    """Return all that `record_adapter_vk` has stored. They differ in their keys."""
+    raw = session.store.read(_make_path(exchange_vk)) or b""
+    return [*map(bytes, batched(raw, _VK_BYTES, strict=False))]
+
+
+def _make_path(exchange_vk: bytes) -> str:
+    return f"{APPS}/{exchange_vk.hex()}.adapters"
+
+
+def give_name(session: Session, exchange: Contract, adapter: Contract) -> None:
+    """Call an adapter `EXCHANGE.adapter` on this machine, for the places that cannot omit it."""
+    labels = session.labels
+    name = choose_adapter_name(labels, exchange.token)
+    if name is not None and not labels.is_named_here(adapter.token):
+        with suppress(GrailError):  # the adapter works without a name
+            if labels.taken(name):
+                labels.pass_on(name)
+            labels.give(name, adapter.token)
+
+
+def resolve_exchange(session: Session, caller: Description, number: int) -> int:
+    """Return what an app stores for an exchange. Raises `InvalidInput` if no adapter is known."""
+    token = session.ledger.token(number)
+    name = session.labels.show(token) if token else f"{number:064x}"
+    needs_keys = not has_seeded_keys(caller.compiled.bundle)
+    if token is not None and (exchange := related_apps.load_description(session, token.contract)):
+        if TRADE_SIGNATURE in exchange.offers:
+            return number
+        list_swap_sales(exchange, name)
+        if adapter := find_known_adapter(session, token.contract, has_ceremony=needs_keys):
+            return adapter.token.fe
+    raise make_unadapted_error(name, needs_keys=needs_keys)
+
+
+def find_known_adapter(
+    session: Session, exchange: Contract, *, has_ceremony: bool
+) -> Contract | None:
+    """As `find_adapter`, among the recorded vks with keys from a ceremony, or from the seed."""
+    bundles = map(session.ledger.bundles.get, list_adapter_vks(session, exchange.vk))
+    vks = {bundle.vk for bundle in bundles if bundle and has_seeded_keys(bundle) != has_ceremony}
+    return find_adapter(session, exchange, vks)
+
+
+def find_adapter(session: Session, exchange: Contract, vks: Collection[bytes]) -> Contract | None:
+    """Return the oldest usable adapter of an exchange with one of these vks.
+
+    All wallets choose the same one, so an exchange is always the same key of a map.
+    """
+    ledger = session.ledger
+    adapters = {
+        contract.identity: contract
+        for contract in ledger.contracts()
+        if contract.vk in vks and _is_usable_adapter(session, contract, exchange)
+    }
+    if len(adapters) < 2:
+        return next(iter(adapters.values()), None)
+    identities = (identity_of(tx.inputs[0].outpoint) for tx in ledger.newest())
+    *_, oldest = min(adapters), *(identity for identity in identities if identity in adapters)
+    return adapters[oldest]
+
+
+def _is_usable_adapter(session: Session, contract: Contract, exchange: Contract) -> bool:
+    main_utxos = session.ledger.holders(contract.nft, 0)
+    description = related_apps.load_description(session, contract)
+    if description is None or len(main_utxos) != 1:
+        return False
+    [main_utxo] = main_utxos
+    adapter = AppOnChain(description, contract, session.context(), main_utxo, {})
+    # Another user could replace an unconfirmed deploy, and the app would name nothing for ever.
+    is_settled = main_utxo.spendable(adapter.context.height, unconfirmed=False)
+    return (
+        adapter.pool_fields[get_exchange_index(description)] == exchange.token.fe
+        and (is_settled or session.outbox.get(main_utxo.outpoint.txid) is not None)
+        and not any(lookalikes.find_false_identity_fields(description.name, adapter))
+        and ([*main_utxo.charms], main_utxo.sats) == ([contract.nft], CARRIER)
+    )
+
+
+def name_adapter(session: Session, number: int) -> AdaptedExchange | None:
+    """Return an adapter as users see it, or None for any other app."""
+    token = session.ledger.token(number)
+    if token is None or (exchange := find_adapted_exchange(session, token.contract)) is None:
+        return None
+    name = TokenName(session.labels.show(exchange.token), exchange.token)
+    has_rules = token.contract.vk in list_adapter_vks(session, exchange.vk)
+    is_verified = has_rules and _is_usable_adapter(session, token.contract, exchange)
+    return AdaptedExchange.from_exchange(name, token, is_verified=is_verified)
+
+
+def find_adapted_exchange(session: Session, app: Contract) -> Contract | None:
+    """Return the exchange of an app that `looks_like_adapter`, or None for any other app."""
+    with suppress(GrailError):  # a call reports a damaged description
+        description = related_apps.load_description(session, app)
+        if description is not None and looks_like_adapter(description):
+            for main_utxo in session.ledger.holders(app.nft, 0):
+                fields = AppOnChain(description, app, session.context(), main_utxo, {}).pool_fields
+                token = session.ledger.token(fields[get_exchange_index(description)])
+                return None if token is None else token.contract
+    return None

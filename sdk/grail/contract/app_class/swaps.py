@@ -1,0 +1,64 @@
+"""The rules of `tx.swap`, which is a call of `grail.Exchange.trade` within bounds."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+from grail.contract.app_class.utxo_classes import SATS
+from grail.contract.datatypes.declarations.app_values import offers_swaps
+from grail.contract.datatypes.values import misused
+from grail.contract.language.public_names import described
+from grail.errors import GrailError
+
+SWAP_LABEL = "tx.swap"
+
+TRADE_SIGNATURE = "trade(Token,Number,Token)"
+"""The signature of the one action of `grail.Exchange`."""
+
+TAKES_MORE = "the exchange takes more than the amount of tx.swap"
+GIVES_LESS = "the exchange pays less than min_out"
+SAME_TOKEN = "tx.swap sells and buys the same token"  # noqa: S105 -- a message
+"""The messages of a swap's rules. The ids of apps cover them."""
+
+OTHER_TOKENS = "the exchange does not trade this pair of tokens"
+EXTRA_PAYMENT = "the exchange also pays sats or its shares, which tx.swap cannot pass on"
+"""The messages of an adapter's rules. Its id covers them."""
+
+EXCHANGE_FIELD = "exchange"
+"""The one field of an adapter."""
+
+SECOND_SWAP_HINT = "swap once for the sum, or use another exchange for the second tx.swap"
+
+
+class SwapBounds(NamedTuple):
+    """Replaces `pay=` and `get=` of `tx.call`. Unlike a dict, it cannot lose an equal token."""
+
+    give: Any
+    amount: Any
+    get: Any
+    min_out: Any
+
+
+def check_swap_arguments(exchange: object, give: object, get: object) -> None:
+    """Raise `InvalidInput` unless `tx.swap` has got a `grail.Exchange`, and no sats."""
+    if not offers_swaps(getattr(type(exchange), "OF", None)):
+        misused(
+            f"tx.swap: got {described(exchange)}, expected a grail.Exchange",
+            "declare the field or the parameter as `exchange: grail.Exchange`. For a field of "
+            "one class, such as `pair: Pair`, use tx.call",
+        )
+    if give is SATS or get is SATS:
+        misused("tx.swap: got SATS, expected a token", "trade zkBTC instead")
+
+
+def is_adapter_class(app: type) -> bool:
+    """Return whether `make_adapter_class` has made a class."""
+    return "_grail_is_adapter" in vars(app)
+
+
+def add_traded_tokens(error: GrailError, exchange: str, tokens: Sequence[str]) -> None:
+    """Let an adapter's `OTHER_TOKENS` say what its exchange trades."""
+    details = f"{OTHER_TOKENS}: {exchange} trades {', '.join(tokens[:-1])} and {tokens[-1]}"
+    error.args = (error.args[0].replace(OTHER_TOKENS, details), *error.args[1:])
+    error.hint = "check the tokens of this tx.swap, and the exchange that the app was given for it"

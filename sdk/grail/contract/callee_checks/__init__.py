@@ -1,0 +1,1 @@
+"""Checks a new app against the deployed apps that it uses. Start at `deploy`."""

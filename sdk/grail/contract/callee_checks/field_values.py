@@ -1,0 +1,55 @@
+"""Reads the fields of a new app, and of the deployed apps that they lead to."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import NamedTuple
+
+from grail.contract.compiled.description import SATS, Description
+from grail.contract.datatypes.own_tokens import identity
+
+type FieldPath = tuple[str, ...]
+"""App fields, and then a field of the last app, `identity.TOKEN` or "sats". Empty if unknown."""
+
+
+class DeployedCallee(NamedTuple):
+    """A deployed app, with its main UTXO's fields.
+
+    `describe` returns its description if an action of its interfaces may pay `to=` an owner.
+    """
+
+    fields: Mapping[str, int]
+    describe: Callable[[], Description | None]
+
+
+type CalleeLookup = Callable[[int], DeployedCallee | None]
+"""Finds an app by the number of its own token."""
+
+
+class FieldValues(NamedTuple):
+    """The first values of a new app's fields."""
+
+    fields: Mapping[str, int]
+    find_callee: CalleeLookup
+
+    def resolve(self, path: FieldPath) -> int | str | None:
+        """Return a field's number; a name for what has none yet; or None if it is not known."""
+        if not path:
+            return None
+        if path[-1] == SATS:
+            return SATS
+        first, *rest = path
+        if not (value := self.fields.get(first)):  # the app's own token, or an `OwnToken`
+            return None if rest else first
+        for name in rest:
+            if name != identity.TOKEN:  # an app field stores the app's own token
+                if (callee := self.find_callee(value)) is None:
+                    return None
+                value = callee.fields[name]
+        return value
+
+    def describe_if_paying(self, path: FieldPath) -> Description | None:
+        """See `DeployedCallee.describe`, for the app in a field."""
+        token = self.resolve(path)
+        callee = self.find_callee(token) if isinstance(token, int) else None
+        return callee.describe() if callee else None

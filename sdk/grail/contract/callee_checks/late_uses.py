@@ -1,0 +1,303 @@
+"""Finds the amounts that an app pays its users, and that a callee's late payment would change.
+
+The class is traced once more. After each call, a new wire, the *probe*, is added to each balance:
+it stands for a payment that the author may expect to have arrived. An amount uses a token if the
+witness program computes it from that probe, from the first balance, or from `tx.collect`.
+"""
+# ruff: noqa: SLF001 -- the public names of a run belong to the app's author
+
+from __future__ import annotations
+
+import inspect
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from functools import partial
+from typing import Any, NamedTuple, cast
+
+from grail.contract.app_class.layout import Layout
+from grail.contract.app_class.parameters import parameters
+from grail.contract.app_class.utxo_classes import SATS, TokenRef, fields_of, units_of
+from grail.contract.callee_checks.field_values import FieldPath
+from grail.contract.compiled import description
+from grail.contract.datatypes.declarations.app_values import AppId
+from grail.contract.datatypes.declarations.chosen_tokens import Chosen
+from grail.contract.datatypes.own_tokens import identity
+from grail.contract.datatypes.values import Id, Number, Owner, Token
+from grail.contract.execution.branches import Trial
+from grail.contract.execution.traced.call import TracedCall
+from grail.contract.execution.traced.interfaces import OpenApps
+from grail.contract.execution.traced.other_apps import CompiledClass
+from grail.contract.pipeline.callees import Linker
+from grail.contract.pipeline.traced_app import TracedApp
+from grail.protocol.charms.fact_list import IN, OWN, Fact, FieldRef, Name
+from grail.zk.circuit import Field
+from grail.zk.data_flow import DataFlow
+from grail.zk.gadgets.integers import UInt
+from grail.zk.program import Op
+
+type Line = tuple[str, int]
+
+
+class InterfacePayment(NamedTuple):
+    """A call through an interface, whose callee may pay `to=` the app.
+
+    The app is its sender if `is_sender`, and is among its arguments at `self_positions`.
+    """
+
+    callee: FieldPath
+    signature: str
+    self_positions: tuple[int, ...]
+    is_sender: bool
+
+
+class LatePayment(NamedTuple):
+    """A `call` that may pay `to=` the app, in the action at `line`.
+
+    `token` is what it pays, unless the callee is not known.
+    """
+
+    line: Line
+    call: str
+    token: FieldPath | InterfacePayment
+
+
+class LateUse(NamedTuple):
+    """A payout at `line` that depends on a `balance`, on a path with a late `payment`."""
+
+    line: Line
+    balance: FieldPath
+    payment: LatePayment
+
+
+class LateFlows(NamedTuple):
+    """A class's late payments and their uses, and the tokens that any of its actions collects."""
+
+    payments: tuple[LatePayment, ...] = ()
+    uses: tuple[LateUse, ...] = ()
+    collected: frozenset[FieldPath] = frozenset()
+
+
+class _ProbedApps(OpenApps):
+    """Adds probes to the caller's balances after each call."""
+
+    def __init__(self, *arguments: Any) -> None:
+        super().__init__(*arguments)
+        self.probes = defaultdict[TokenRef, list[Field]](list)
+
+    def execute_action(self, action: object) -> object:
+        result = super().execute_action(action)
+        self._add_probes()
+        return result
+
+    def invoke(self, action: object, pay: object, get: object) -> object:
+        result = super().invoke(action, pay, get)
+        self._add_probes()
+        return result
+
+    def _add_probes(self) -> None:
+        units = units_of(self._call.main_utxo)
+        for ref in (*self._call._layout.refs, SATS):
+            probe = self._circuit.hint(Op.MUL, Field.constant(0), Field.constant(0))
+            self.probes[ref].append(probe)
+            balance = units[ref].uint
+            units[ref] = Number(UInt(balance.field + probe, balance.bound))
+
+
+def add_probes(link: Linker) -> Linker:
+    """Return a `Linker` whose traces have probes."""
+
+    def link_with_probes(layout: Layout) -> Mapping[str, CompiledClass]:
+        classes = link(layout)
+        if layout.open_apps is not None:
+            layout.open_apps = partial(_ProbedApps, *cast(Any, layout.open_apps).args)
+        return classes
+
+    return link_with_probes
+
+
+def find_late_flows(traced: TracedApp) -> LateFlows:
+    """Analyze a trace with probes. The result has no repeats."""
+    methods = traced.action_paths.values()
+    paths = [_PathAnalysis(*path) for paths in methods for path in paths if isinstance(path, tuple)]
+    self_fields = {name for path in paths for name in path.list_fields_holding_self()}
+    payments = (payment for path in paths for payment in path.iter_payments(self_fields))
+    uses = (use for path in paths for use in path.iter_uses(self_fields))
+    collected = frozenset(token for path in paths for token in path.list_collected_tokens())
+    return LateFlows(tuple(dict.fromkeys(payments)), tuple(dict.fromkeys(uses)), collected)
+
+
+def _walk_runs(run: TracedCall, route: FieldPath = ()) -> Iterator[tuple[FieldPath, TracedCall]]:
+    """Yield a run and those of its callees, each with the app fields that lead to its app."""
+    yield route, run
+    for name, app_field in cast(OpenApps, run.others)._fields.items() if run.others else ():
+        if app_field.called is not None:
+            yield from _walk_runs(app_field.called[1], (*route, name))
+
+
+def _list_interface_calls(run: TracedCall) -> Sequence[Any]:
+    return run.others.invoked if isinstance(run.others, OpenApps) else ()
+
+
+class _PathAnalysis:
+    """One execution path. Two values are known to be equal if they are in the same register."""
+
+    def __init__(self, call: TracedCall, trial: Trial) -> None:
+        self._call = call
+        self._trial = trial
+        self._register = trial.circuit.register
+        self._runs = dict(_walk_runs(call))
+
+    def _find_fact(self, run: TracedCall, name: Name, *arguments: Any) -> set[int]:
+        """Return the register of a fact, or nothing if the run has not read it."""
+        value = run._known.get(Fact(name, arguments))
+        if isinstance(value, Id):
+            value = value.field
+        return {self._register(value)} if isinstance(value, Field) else set()
+
+    def _find_field(self, run: TracedCall, name: str) -> set[int]:
+        return self._find_fact(run, Name.STATE, IN, 0, 0, run._layout.main_kind.index(name))
+
+    def _find_own_id(self, name: str) -> set[int]:
+        own = self._call._own.get(name)
+        return set() if own is None else {self._register(own.field)}
+
+    def list_fields_holding_self(self) -> list[str]:
+        """Return the main UTXO's fields in which this path leaves the app's own address."""
+        address = self._find_own_id(identity.ADDRESS)
+        return [
+            name
+            for name, value in vars(self._call.main_utxo).items()
+            if isinstance(value, Owner) and self._register(value.field) in address
+        ]
+
+    def list_collected_tokens(self) -> list[FieldPath]:
+        """Return the tokens that this path passes to `tx.collect`."""
+        facts = (fact for fact in self._call._known if fact.number == Name.RECEIVED)
+        return [(_name_token(self._call, next(iter(fact.args), SATS)),) for fact in facts]
+
+    def _find_own_addresses(self, self_fields: Collection[str]) -> set[int]:
+        selves = self._find_own_id(identity.ADDRESS)
+        for name in self_fields:
+            selves |= self._find_field(self._call, name)
+        for route, run in self._runs.items():
+            if len(route) == 1:
+                selves |= self._find_fact(run, Name.SIGNER, 0)
+        return selves
+
+    def iter_payments(self, self_fields: Collection[str]) -> Iterator[LatePayment]:
+        """Yield the late payments on this path. `self_fields` may hold the app's own address."""
+        code = inspect.unwrap(self._call.method).__code__
+        for call, token in self._iter_late_payments(self._find_own_addresses(self_fields)):
+            yield LatePayment((code.co_filename, code.co_firstlineno), call, token)
+
+    def iter_uses(self, self_fields: Collection[str]) -> Iterator[LateUse]:
+        """Yield the uses of `iter_payments`."""
+        if not (payments := list(self.iter_payments(self_fields))):
+            return
+        selves = self._find_own_addresses(self_fields)
+        flow = self._build_data_flow()
+        balances = self._list_balance_sources()
+        for line, amount in self._iter_user_payouts(flow, selves):
+            sources = flow.find_sources(self._register(amount))
+            for balance in (name for name in balances if balances[name] & sources):
+                yield from (LateUse(line, balance, payment) for payment in payments)
+
+    def _iter_late_payments(
+        self, selves: Collection[int]
+    ) -> Iterator[tuple[str, FieldPath | InterfacePayment]]:
+        paths = self._map_field_paths()
+        for route, run in self._runs.items():
+            label = ".".join((*route, run.method_name))
+            for (payee, _), token in zip(run.paid, run.payment_tokens, strict=True):
+                if not route or self._register(payee.field) not in selves:
+                    continue
+                if isinstance(token, Chosen):
+                    register = self._register(Field(dict(token.wires), self._trial.circuit))
+                    yield label, paths.get(register, ())
+                else:
+                    yield label, (*route, _name_token(run, token))
+            for call in _list_interface_calls(run):
+                arguments = call.preimage[1 : 1 + len(call.data.arguments)]
+                positions = [
+                    i for i, each in enumerate(arguments) if self._register(each) in selves
+                ]
+                if callee := paths.get(self._register(call.app)):
+                    payment = InterfacePayment(
+                        callee, call.data.signature, (*positions,), not route
+                    )
+                    yield call.data.what, payment
+
+    def _map_field_paths(self) -> dict[int, FieldPath]:
+        """Return the path of each field that holds a token or an app, by its register."""
+        paths = dict.fromkeys(self._find_own_id(identity.TOKEN), cast(FieldPath, (identity.TOKEN,)))
+        for route, run in self._runs.items():
+            for name, type_ in fields_of(run._layout.app).items():
+                if issubclass(type_, Token | AppId):
+                    paths |= dict.fromkeys(self._find_field(run, name), (*route, name))
+        return paths
+
+    def _build_data_flow(self) -> DataFlow:
+        """What a callee behind an interface gives and returns depends on its arguments."""
+        dependencies: dict[int, list[int]] = {}
+        for run in self._runs.values():
+            for call in _list_interface_calls(run):
+                end = 1 + len(call.data.arguments)
+                arguments = list(map(self._register, call.preimage[1:end]))
+                outputs = [*call.preimage[end:], call.sats, *(units for _, units in call.flows)]
+                for output in outputs:
+                    if not output.is_constant:
+                        dependencies[self._register(output)] = arguments
+        return DataFlow(self._trial.circuit.operations, dependencies)
+
+    def _list_balance_sources(self) -> dict[FieldPath, set[int]]:
+        call = self._call
+        balances: dict[FieldPath, set[int]] = {}
+        for ref, probes in cast(_ProbedApps, call.others).probes.items():
+            name, refs = (Name.SATS, ()) if ref is SATS else (Name.UNITS, (ref,))
+            registers = set(map(self._register, probes))
+            registers |= self._find_fact(call, name, IN, 0, 0, *refs)
+            registers |= self._find_fact(call, Name.RECEIVED, *refs)
+            balances[_name_token(call, ref),] = registers
+        return balances
+
+    def _iter_user_payouts(
+        self, flow: DataFlow, selves: Collection[int]
+    ) -> Iterator[tuple[Line, Field]]:
+        """Yield what the sender gets, and what any app pays to an owner whom the call names."""
+        net_amounts = defaultdict[tuple[Line, object], Field](lambda: Field.constant(0))
+        for line, account, sign, amount in self._call.sender_amounts:
+            net_amounts[line, account] += amount.element * sign  # `tx.leave` has both signs
+        payouts = {
+            (line, account) for line, account, sign, _ in self._call.sender_amounts if sign < 0
+        }
+        yield from ((key[0], amount) for key, amount in net_amounts.items() if key in payouts)
+        user_inputs = self._find_user_inputs()
+        for run in self._runs.values():
+            for (payee, units), line in zip(run.paid, run.payment_lines, strict=True):
+                register = self._register(payee.field)
+                if register not in selves and user_inputs & flow.find_sources(register):
+                    amounts = (*units.values(), *units.others.values())
+                    yield from ((line, amount.element) for amount in amounts)
+
+    def _find_user_inputs(self) -> set[int]:
+        """Return the registers of the sender, the arguments, and the fields of coin arguments."""
+        names = [name for name, _ in parameters(self._call.method, self._call._layout.app)]
+        registers = set()
+        for key, register in zip(
+            self._trial.inputs, self._trial.circuit.operations.inputs, strict=True
+        ):
+            if isinstance(key, str):
+                is_users = key.startswith(tuple(names))
+            else:
+                is_users = isinstance(key, Fact) and (
+                    key.number == Name.SIGNER or (key.number == Name.STATE and key.args[1] != 0)
+                )
+            if is_users:
+                registers.add(register)
+        return registers
+
+
+def _name_token(run: TracedCall, ref: object) -> str:
+    if isinstance(ref, FieldRef):
+        return run._layout.main_kind.fields[ref.field][0]
+    return identity.TOKEN if ref == OWN else description.SATS

@@ -1,0 +1,85 @@
+"""Finds the adapters of a simulation's exchanges."""
+
+from __future__ import annotations
+
+from grail.apps.exchange import adapter as adapter_rules
+from grail.client.adapters.naming import make_unadapted_error
+from grail.contract.app_class.swaps import (
+    EXCHANGE_FIELD,
+    OTHER_TOKENS,
+    TRADE_SIGNATURE,
+    add_traded_tokens,
+    is_adapter_class,
+)
+from grail.contract.compiled.adapters import get_exchange_index
+from grail.contract.compiled.description_checks.sales import list_swap_sales
+from grail.contract.execution.plain.refusal import Refusal
+from grail.errors import InvalidInput, Unsatisfied
+from grail.simulation.engine.world import AppState, World
+
+
+def get_exchange_state(world: World, number: int) -> AppState:
+    """Return an app on which `tx.swap` can trade, with or without an adapter."""
+    state = world.find_app(world.directory.tokens[number].contract)
+    if state is None:
+        raise InvalidInput(
+            f"got the token {world.shown(number)}, expected an exchange",
+            hint="pass the result of deploy() or create_pool(), or its name",
+        )
+    if needs_adapter(state):
+        list_swap_sales(state.app.outline, world.app_name(state.app))
+    return state
+
+
+def needs_adapter(exchange: AppState) -> bool:
+    """Whether an app's class does not derive from `grail.Exchange`."""
+    return all(offer.text != TRADE_SIGNATURE for offer in exchange.app.plain.layout.offers.values())
+
+
+def name_traded_tokens(world: World, exchange: AppState) -> dict[int, str]:
+    """Return the names of the tokens in an app's `Trades`, by their numbers."""
+    sales = list_swap_sales(exchange.app.outline, world.app_name(exchange.app))
+    numbers = (sale.token(exchange.pool.fields, exchange.share_token) for sale in sales)
+    return {number: world.shown(number) for number in numbers}
+
+
+def read_adapted_exchange(app: AppState) -> int | None:
+    """Return the number of an adapter's exchange, or None for any other app."""
+    if not is_adapter_class(app.app.plain.rules.app):
+        return None
+    return app.pool.fields[get_exchange_index(app.app.outline)]
+
+
+def find_adapter(world: World, exchange: AppState) -> AppState | None:
+    """Return the exchange itself if it needs no adapter, or else its oldest one, if any."""
+    if not needs_adapter(exchange):
+        return exchange
+    apps = world.apps.values()
+    return next((app for app in apps if read_adapted_exchange(app) == exchange.share_token), None)
+
+
+def resolve_exchange(world: World, number: int) -> int:
+    """Return what an app stores for an exchange. Raises `InvalidInput` if it has no adapter."""
+    if (adapter := find_adapter(world, get_exchange_state(world, number))) is None:
+        raise make_unadapted_error(world.shown(number))
+    return adapter.share_token
+
+
+def make_rejection_error(world: World, rejection: Refusal) -> Unsatisfied:
+    """Return `rejection.error()`, with the line of a `tx.swap` in the place of its adapter's."""
+    if not rejection.callers:
+        return rejection.error()
+    callers = [line for line in rejection.callers if line[0] != adapter_rules.__file__]
+    if callers and rejection.place[0] == adapter_rules.__file__:
+        rejection.at(callers.pop(0))
+    rejection.callers = tuple(callers)
+    error = rejection.error()
+    if rejection.message == OTHER_TOKENS:
+        run = rejection.call
+        while run is not None and not is_adapter_class(run.inputs[0].layout.app):
+            run = run.inner[-1][1] if run.inner else None
+        if run is not None and run.around is not None:
+            exchange = get_exchange_state(world, run.around.apps[EXCHANGE_FIELD].around.token)
+            tokens = name_traded_tokens(world, exchange).values()
+            add_traded_tokens(error, world.app_name(exchange.app), [*tokens])
+    return error

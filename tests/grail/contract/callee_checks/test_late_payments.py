@@ -1,0 +1,273 @@
+"""A callee's payment `to=` its caller arrives only later, so no payout may depend on it."""
+
+import pytest
+from sample_apps.proved_apps import module_of
+
+import grail
+from grail.errors import InvalidInput
+from grail.examples.apps.erc4626_vault import CallableVault
+
+CALLEES = module_of("""
+import grail
+from grail import U64, Owner, Token, action
+
+class Payer(grail.Interface):
+    @action
+    def send(self, tx, n: U64, receiver: Owner): ...
+    @action
+    def note(self, tx, n: U64, owner: Owner): ...
+    @action
+    def back(self, tx, n: U64): ...
+
+class Bank(grail.PooledApp, Payer):
+    asset: Token
+    payee: Owner = grail.NOBODY
+
+    def start(self, tx):
+        tx.pay_in(self.asset, 100_000)
+    @action
+    def send(self, tx, n: U64, receiver: Owner):
+        tx.pay_out(self.asset, n, receiver)
+    @action
+    def note(self, tx, n: U64, owner: Owner):
+        self.payee = owner
+        tx.pay_out(self.asset, n, allow_zero=True)
+    @action
+    def back(self, tx, n: U64):
+        tx.pay_out(self.asset, n, to=tx.sender)
+    @action
+    def stored(self, tx, n: U64):
+        tx.pay_out(self.asset, n, to=self.payee)
+
+class Late(grail.PooledApp, grail.Exchange):
+    usd: Token
+    tip: Token
+    payee: Owner = grail.NOBODY
+    def start(self, tx):
+        tx.pay_in(self.usd, 100_000)
+    @action
+    def note(self, tx, owner: Owner):
+        self.payee = owner
+    @action
+    def trade(self, tx, give: Token, amount: U64, get: Token):
+        tx.require(give == self.tip and get == self.usd)
+        tx.pay_out(self.usd, amount, to=self._find_payee(tx))
+    def _find_payee(self, tx):
+        return self.payee
+
+class LateToSender(Late):
+    def _find_payee(self, tx):
+        return tx.sender
+
+class Relay(grail.PooledApp):
+    asset: Token
+    bank: Bank
+    @action
+    def relay(self, tx, n: U64):
+        tx.call(self.bank.send(n, tx.sender))
+
+class Courier(grail.PooledApp, any_token=True):
+    usd: Token
+    tip: Token
+    def start(self, tx):
+        tx.pay_in(self.usd, 100_000)
+    @action
+    def bring(self, tx, token: Token, n: U64):
+        tx.pay_out(token, n, to=tx.sender)
+""")
+
+CALLER = """
+import grail
+from grail import U64, Owner, Token, action
+from {module} import *
+
+class Caller(grail.PooledApp):
+    usd: Token
+    tip: Token
+    boss: Owner
+    me: Owner = grail.NOBODY
+    callee: {callee}
+
+    def start(self, tx):
+        self.me = self
+
+    @action
+    def refill(self, tx):
+        tx.collect(self.tip)
+
+    @action
+    def leave(self, tx, n: U64, to: Owner):
+        tx.require(to != grail.NOBODY)
+        {body}
+"""
+
+SEND = "tx.call(self.callee.send(n, self))"
+COLLECT = "tx.collect(self.usd)"
+PAY_ALL = "tx.pay_out(self.usd, self.holds(self.usd), allow_zero=True)"
+PAY_SWAP = "tx.pay_out(self.usd, tx.swap(self.callee, self.tip, n, get=self.usd, min_out=0), to=to)"
+PAY_ALL_LATER = f"{COLLECT}; {PAY_ALL}"
+
+
+def deploy(network, callee, body):
+    alice = network.wallet("alice")
+    usd, tip = (alice.issue(10**9, name).token for name in ("USD", "TIP"))
+    app = bank = alice.deploy(CALLEES.Bank(asset=usd))
+    if callee == "Relay":
+        app = alice.deploy(CALLEES.Relay(asset=usd, bank=bank))
+    elif callee == "Courier":
+        app = alice.deploy(CALLEES.Courier(usd=usd, tip=tip))
+    elif callee == "grail.Exchange":
+        app = alice.deploy(CALLEES.LateToSender(usd=usd, tip=tip))
+    caller = module_of(CALLER.format(module=CALLEES.__name__, callee=callee, body=body)).Caller
+    return alice, bank, alice.deploy(caller(usd=usd, tip=tip, boss=alice, callee=app))
+
+
+REJECTED = {
+    "a collect after the call": ("Bank", f"{SEND}; {COLLECT}; tx.leave(self.usd, 0)"),
+    "a collect before the call": ("Bank", f"got = {COLLECT}; {SEND}; tx.pay_out(self.usd, got)"),
+    "a payout before the call": ("Bank", f"{PAY_ALL_LATER}; {SEND}"),
+    "no collect": ("Bank", f"{SEND}; {PAY_ALL}"),
+    "a difference of balances": ("Bank", f"{COLLECT}; had = self.holds(self.usd); {SEND}; tx.pay_out(self.usd, self.holds(self.usd) - had, to=to)"),
+    "shares at the balance's price": ("Bank", f"{SEND}; {COLLECT}; tx.mint_share(n, of=self.holds(self.usd))"),
+    "the callee pays its sender": ("Bank", f"tx.call(self.callee.back(n)); {PAY_ALL_LATER}"),
+    "a field holds self": ("Bank", f"tx.call(self.callee.send(n, self.me)); {PAY_ALL_LATER}"),
+    "a deeper callee": ("Relay", f"tx.call(self.callee.relay(n)); {PAY_ALL_LATER}"),
+    "a token as an argument": ("Courier", f"tx.call(self.callee.bring(self.usd, n)); {PAY_ALL_LATER}"),
+    "a swap's result": ("grail.Exchange", PAY_SWAP),
+    "an interface's receiver": ("Payer", f"{SEND}; {PAY_ALL_LATER}"),
+    "an interface's sender": ("Payer", f"tx.call(self.callee.back(n)); {PAY_ALL_LATER}"),
+}  # fmt: skip
+
+ACCEPTED = {
+    "the callee pays the user": ("Bank", f"tx.call(self.callee.send(n, tx.sender)); {PAY_ALL_LATER}"),
+    "an exact amount": ("Bank", f"{SEND}; {COLLECT}; tx.require(self.holds(self.usd) > n); tx.pay_out(self.usd, n)"),
+    "a fixed owner": ("Bank", f"{SEND}; {COLLECT}; tx.pay_out(self.usd, self.holds(self.usd), to=self.boss)"),
+    "another token": ("Bank", f"{SEND}; {COLLECT}; tx.leave(self.tip, 0)"),
+    "another token as an argument": ("Courier", f"tx.call(self.callee.bring(self.tip, n)); {PAY_ALL_LATER}"),
+    "an interface that only stores the app": ("Payer", f"tx.call(self.callee.note(n, self), get={{self.usd: n}}); {PAY_ALL_LATER}"),
+}  # fmt: skip
+
+
+SPELLINGS = {
+    "a payout before the call",
+    "no collect",
+    "the callee pays its sender",
+    "an interface's sender",
+}
+
+
+@pytest.mark.parametrize(
+    "case",
+    [pytest.param(case, marks=[pytest.mark.nightly] * (case in SPELLINGS)) for case in REJECTED],
+)
+def test_a_payout_that_misses_a_late_payment_stops_the_deploy(case):
+    with pytest.raises(InvalidInput, match=r"self\.usd.*later transaction") as caught:
+        deploy(grail.simulate(), *REJECTED[case])
+    assert "tx.sender" in caught.value.hint
+
+
+@pytest.mark.parametrize("case", ACCEPTED)
+def test_a_payout_that_no_late_payment_changes_deploys(case):
+    deploy(grail.simulate(), *ACCEPTED[case])
+
+
+@pytest.mark.parametrize("callee", ["Bank", "Payer"])
+def test_a_late_payment_that_no_action_collects_stops_the_deploy(callee):
+    with pytest.raises(InvalidInput, match="would be lost"):
+        deploy(grail.simulate(), callee, f"{SEND}; tx.mint(n)")
+
+
+def test_minting_a_difference_that_is_always_zero_is_explained():
+    body = f"had = self.holds(self.usd); {SEND}; tx.mint(self.holds(self.usd) - had)"
+    with pytest.raises(InvalidInput) as caught:
+        deploy(grail.simulate(), "Bank", body)
+    assert "tx.collect" in caught.value.hint
+
+
+def check_that_a_preview_accepts_the_loss(network):
+    """Only the callee's state says that it pays the app, so the deploy cannot know."""
+    body = f"tx.call(self.callee.stored(n)); {PAY_ALL_LATER}"
+    alice, bank, app = deploy(network, "Bank", body)
+    alice.use(bank.note(0, app))
+    with pytest.raises(InvalidInput, match="5,000 USD too little") as caught:
+        alice.use(app.leave(5_000, alice))
+    assert caught.value.error_code == "funds_at_risk"
+    assert not app.waiting
+    with pytest.warns(UserWarning, match="5,000 USD too little"):
+        alice.use(app.preview(alice, app.leave(5_000, alice)))
+    assert app.waiting == {"USD": 5_000}
+    return alice, bank
+
+
+def test_a_deployed_apps_loss_is_named_and_a_preview_accepts_it():
+    alice, _ = check_that_a_preview_accepts_the_loss(grail.simulate())
+    check_that_a_swaps_loss_is_named(alice)
+
+
+def test_a_difference_of_balances_that_misses_a_stored_payee_is_named():
+    call = "had = self.holds(self.usd); tx.call(self.callee.stored(n))"
+    body = f"{call}; tx.pay_out(self.usd, self.holds(self.usd) - had, to=to); {COLLECT}"
+    alice, bank, app = deploy(grail.simulate(), "Bank", body)
+    alice.use(bank.note(0, app))
+    with pytest.raises(InvalidInput, match="5,000 USD too little"):
+        alice.use(app.leave(5_000, alice))
+
+
+def check_that_a_swaps_loss_is_named(alice):
+    exchange = alice.deploy(CALLEES.Late(usd="USD", tip="TIP"))
+    body = f"{COLLECT}; {PAY_SWAP}"
+    source = CALLER.format(module=CALLEES.__name__, callee="grail.Exchange", body=body)
+    app = alice.deploy(module_of(source).Caller(usd="USD", tip="TIP", boss=alice, callee=exchange))
+    alice.use(exchange.note(app))
+    with pytest.raises(InvalidInput, match="5,000 USD too little"):
+        alice.use(app.leave(5_000, alice))
+
+
+def test_a_treasury_that_pays_a_fixed_owner_needs_no_preview():
+    alice, _, app = deploy(grail.simulate(), *ACCEPTED["a fixed owner"])
+    bob = alice.simulation.wallet("bob")
+    bob.use(app.leave(5_000, bob))
+    assert app.waiting == {"USD": 5_000}
+
+
+def test_a_chain_rejects_the_deploys_and_names_the_loss():
+    with grail.local(1, 1, automine=True) as net:
+        alice, bank = check_that_a_preview_accepts_the_loss(net)
+        check_that_a_swaps_loss_is_named(alice)
+        for case in "a collect after the call", "an interface's receiver":
+            callee, body = REJECTED[case]
+            caller = module_of(
+                CALLER.format(module=CALLEES.__name__, callee=callee, body=body)
+            ).Caller
+            with pytest.raises(InvalidInput, match="later transaction"):
+                alice.deploy(caller(usd="USD", tip="TIP", boss=alice, callee=bank))
+
+
+class Saver(grail.PooledApp):
+    usd: grail.Token
+    vault: CallableVault
+
+    @grail.action
+    def save(self, tx, amount: grail.U64):
+        tx.pay_in(self.usd, amount)
+        tx.mint(tx.call(self.vault.enter(amount)))
+        tx.leave(self.usd, 0)
+
+    @grail.action
+    def withdraw(self, tx, shares: grail.U64):
+        tx.call(self.vault.leave(shares))
+        tx.leave(self.usd, 0)
+        tx.burn(shares)
+
+
+def test_the_callable_vault_pays_an_app_at_once():
+    sim = grail.simulate()
+    alice, bob = sim.wallet("alice"), sim.wallet("bob")
+    usd = alice.issue(10**6, "USD").token
+    alice.transfer(usd, 10, bob)
+    saver = alice.deploy(Saver(usd=usd, vault=alice.deploy(CallableVault(asset=usd))))
+    deposits = {alice: 5_000, bob: 10}
+    for user, amount in deposits.items():
+        user.use(saver.save(amount))
+    for user, amount in deposits.items():
+        assert user.use(saver.withdraw(amount)).gets["USD"] == amount
