@@ -14,7 +14,7 @@ from collections import Counter
 from pathlib import Path
 
 import grail
-from grail.contract.app_class.utxo_classes import is_invariant
+from grail.contract.datatypes.declarations.methods import is_invariant
 
 GALLERY = Path(__file__).resolve().parents[1] / "examples" / "apps"
 

@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING
 from grail.calls.open_payments import settle_ended_calls
 from grail.calls.shared_help import inherit_help_from
 from grail.calls.sync_calls import Portal
-from grail.connection.connection import Connection, Wallet
+from grail.connection.blocking_wallet import Wallet
+from grail.connection.connection import Connection
 from grail.connection.network_kinds import SavedState
 from grail.errors import InvalidInput
 from grail.payments.receipt import Receipt

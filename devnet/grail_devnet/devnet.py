@@ -68,11 +68,9 @@ from grail_devnet.network.manager_requests import serve_requests
 from grail_devnet.network.peers import check_peer_port
 from grail_devnet.network.progress import show_on_bar
 from grail_devnet.network.restart import format_upgrade_advice, resume, salvage
-from grail_devnet.network.roster_controls import LINE, RosterControls
+from grail_devnet.network.roster_controls import RosterControls
 from grail_devnet.network.startup import Plan, Progress, Started, zkbtc
 from grail_devnet.network.state import (
-    DOWN_SECONDS,
-    STOP_SECONDS,
     Claim,
     clear_unnamed,
     end_network,
@@ -82,8 +80,6 @@ from grail_devnet.network.state_lock import hold_state_lock
 from grail_devnet.network.status import Status
 from grail_devnet.network.teardown import detach_from_network, shut_down_network
 from grail_devnet.network.users_node import UsersNode, check_outside_folder, reject_if_users_node
-
-__all__ = ["DOWN_SECONDS", "LINE", "STOP_SECONDS", "Devnet", "end_network"]
 
 _OWNED_DEVNETS: weakref.WeakValueDictionary[Path, Devnet] = weakref.WeakValueDictionary()
 

@@ -10,10 +10,8 @@ from starlette.applications import Starlette
 
 from grail.errors import GrailError
 from grail.runtime.timed_lines import timed
-from grail_host.process import HostProcess, get_installed_version, log_to_stderr
+from grail_host.process import HostProcess, log_to_stderr
 from grail_host.runtime.settings import Settings, read_settings
-
-__all__ = ["build_application", "get_installed_version", "main"]
 
 
 def build_application(settings: Settings, path: Path | None = None) -> Starlette:

@@ -21,7 +21,8 @@ from typing import Any
 from grail.apps.shipped import shipped
 from grail.calls import open_payments
 from grail.calls.sync_calls import Portal
-from grail.connection.connection import Connection, Wallet
+from grail.connection.blocking_wallet import Wallet
+from grail.connection.connection import Connection
 from grail.draft.assembled import Assembled, Context
 from grail.errors import GrailError, Refused
 from grail.payments.receipt import Receipt

@@ -22,7 +22,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 from reference_models import serial_judge
 
 import grail
-from grail.contract.execution.branches import TooManyPaths
+from grail.contract.execution.merging.running import TooManyPaths
 from grail.draft import other_apps
 from grail.errors import InvalidInput, Refused, TooLarge, Unsatisfied
 

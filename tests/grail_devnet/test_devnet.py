@@ -15,10 +15,10 @@ from grail.bitcoin.network import REGTEST, Network
 from grail.errors import Unavailable
 from grail.protocol.requests.configuration import Configuration
 from grail.quorum.transport import Host
+from grail.storage.devnet_processes import PROCESSES_FILE as PROCESSES
 from grail.storage.network_file import NetworkFile, Operator, start_time
 from grail.storage.private_files import private_folder
 from grail.types import OutPoint, Txid, XOnlyKey
-from grail_devnet.backend.processes import PROCESSES_FILE as PROCESSES
 from grail_devnet.devnet import Devnet
 from grail_devnet.network import handle
 from grail_host.runtime.peers import PartitionFile

@@ -233,7 +233,8 @@ def _preload_programs() -> dict[str, Callable[[list[str]], int]]:
 
     from grail.node.node import Node
     from grail_devnet.nsm.__main__ import main as nsm
-    from grail_host.__main__ import get_installed_version, main
+    from grail_host.__main__ import main
+    from grail_host.process import get_installed_version
 
     get_installed_version()  # caches the version
     anyio.run(anyio.sleep, 0)  # imports anyio's asyncio backend

@@ -49,8 +49,7 @@ from typing import Any, BinaryIO
 import psutil
 
 from grail.errors import InvalidInput, Unavailable
-from grail.storage.devnet_processes import PROCESSES_FILE as PROCESSES_FILE  # noqa: PLC0414
-from grail.storage.devnet_processes import read_process_state
+from grail.storage.devnet_processes import PROCESSES_FILE, read_process_state
 from grail.storage.network_file import start_time
 from grail.storage.private_files import private_folder, write_private
 from grail_devnet.backend import fork_server

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from grail.display.progress import Showing, print_status_line
+from grail.display.notebook import print_status_line
+from grail.display.progress import Showing
 
 
 class StepUpdate(str):

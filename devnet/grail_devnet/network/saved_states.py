@@ -25,11 +25,12 @@ from typing import Final
 from grail.errors import DecodeError, Unavailable
 from grail.storage import network_file
 from grail.storage.class_list import GENERATION_FILE
+from grail.storage.devnet_processes import MANAGER_FILE
+from grail.storage.devnet_processes import PROCESSES_FILE as PROCESSES
 from grail.storage.private_files import private_folder, state_root, unwritable, write_private
 from grail.storage.store import SHARED_LINK, DiskStore
-from grail_devnet.backend.processes import PROCESSES_FILE as PROCESSES
 from grail_devnet.image.launch import removed
-from grail_devnet.network.state import FUNDED_DIR, MANAGER_FILE, Claim, StateFolder
+from grail_devnet.network.state import FUNDED_DIR, Claim, StateFolder
 
 MANIFEST: Final = "manifest.json"
 """The file of a state that has a fingerprint of each other file. Not every state has one: earlier

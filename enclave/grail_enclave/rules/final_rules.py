@@ -6,6 +6,7 @@ of step 9.
 
 from __future__ import annotations
 
+from grail.bitcoin.script import check_payable
 from grail.bitcoin.tx import LOCKTIME_THRESHOLD, MAX_STANDARD_WEIGHT
 from grail.errors import InvalidInput, Refused
 from grail.protocol.charms import rules as spell_rules
@@ -24,7 +25,7 @@ from grail_enclave.rules.rule_results import (
     Passed,
     Spent,
 )
-from grail_enclave.rules.sizes import check_payable, signed_weight
+from grail_enclave.rules.sizes import signed_weight
 
 HEIGHT_WINDOW = 1
 """If an app uses the block height, nLockTime may be at most this many blocks below the tip (step

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from grail.bitcoin.script import check_payable as check_payable  # noqa: PLC0414 -- exports it
 from grail.bitcoin.sizes import KEY_PATH
 from grail.bitcoin.tx import Tx
 from grail.protocol.charms.rules import QuorumInput

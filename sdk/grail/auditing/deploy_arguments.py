@@ -11,12 +11,13 @@ from typing import Any
 from grail.auditing.leaves import flatten_arguments, replace_arguments
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.secret import Secret
-from grail.contract.app_class.utxo_classes import FIELD_CLASSES, defaults_of, maps_of, several_of
+from grail.contract.app_class.utxo_classes import defaults_of, maps_of, several_of
 from grail.contract.audit.named_values import OWNERS, ExampleNote, NamedId
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import StepInput, Value
 from grail.contract.datatypes.abi.types import prefix_errors
 from grail.contract.datatypes.declarations.list_parameters import ListType
+from grail.contract.datatypes.field_classes import FIELD_CLASSES
 from grail.contract.datatypes.maps.hashes import Note
 from grail.contract.datatypes.signed.keys import PublicKey
 from grail.contract.datatypes.values import NOBODY, OracleKey, Token

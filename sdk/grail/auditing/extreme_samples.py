@@ -14,7 +14,7 @@ from typing import Any
 
 from grail.auditing.leaves import NUMBER_TYPES, build_stored, clamp_to_type
 from grail.auditing.random_steps import StepGenerator
-from grail.contract.app_class.utxo_classes import FIELD_CLASSES, defaults_of, several_of
+from grail.contract.app_class.utxo_classes import defaults_of, several_of
 from grail.contract.audit.leaf_classes import flatten_row
 from grail.contract.audit.messages import MessageArgument
 from grail.contract.audit.named_values import OWNERS, NamedValue
@@ -30,10 +30,11 @@ from grail.contract.audit.steps import (
 from grail.contract.datatypes.composites.enums import Choice
 from grail.contract.datatypes.composites.packed import Packed
 from grail.contract.datatypes.declarations.list_parameters import ListType
+from grail.contract.datatypes.field_classes import FIELD_CLASSES
 from grail.contract.datatypes.maps.journal import Numbers
 from grail.contract.datatypes.values import Condition, Number, Owner, Signed, Wide
 from grail.contract.execution.plain.coins import Coin
-from grail.contract.execution.plain.maps import Content
+from grail.contract.execution.plain.stored import Content
 from grail.contract.reflection import source
 
 EXTREME_SAMPLES = 1_500

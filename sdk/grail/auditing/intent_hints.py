@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from grail.auditing import collecting, locked_funds, losses, thief
-from grail.contract.app_class.utxo_classes import MainUtxo, is_invariant
+from grail.contract.app_class.utxo_classes import MainUtxo
 from grail.contract.audit.invariant import NO_LOCK, has_worth_method
 from grail.contract.compiled.description_checks.sales import find_declared_trades
 from grail.contract.datatypes.declarations.invariants import has_invariant
+from grail.contract.datatypes.declarations.methods import is_invariant
 from grail.contract.datatypes.own_tokens.identity import TOKEN_NAMES
 
 _WORTH = (

@@ -40,6 +40,7 @@ from grail.contract.app_class.utxo_classes import (
     several_of,
 )
 from grail.contract.audit.leaf_classes import flatten_row
+from grail.contract.audit.map_views import build_map_view
 from grail.contract.audit.messages import MessageArgument
 from grail.contract.audit.named_values import (
     APP,
@@ -68,7 +69,6 @@ from grail.contract.audit.steps import (
     StepInput,
     Value,
 )
-from grail.contract.audit.views import build_map_view
 from grail.contract.datatypes.bytes32.traced import Bytes32
 from grail.contract.datatypes.composites.enums import Choice, Flags
 from grail.contract.datatypes.composites.packed import Packed
@@ -81,7 +81,6 @@ from grail.contract.datatypes.signed.keys import PublicKey
 from grail.contract.datatypes.signed.parameter import MessageType
 from grail.contract.datatypes.values import (
     MAX_AMOUNT,
-    MAX_TEXT,
     Condition,
     Number,
     OracleKey,
@@ -95,6 +94,7 @@ from grail.contract.datatypes.values import (
 )
 from grail.contract.execution.plain.coins import Coin
 from grail.contract.execution.price import Price
+from grail.contract.language.texts import MAX_TEXT
 from grail.contract.reflection import source
 from grail.errors import InvalidInput
 

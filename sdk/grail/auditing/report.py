@@ -52,7 +52,8 @@ from grail.contract.datatypes.declarations.invariants import (
 from grail.contract.execution import syntax
 from grail.display import amount
 from grail.display.amounts import NO_DECIMALS
-from grail.display.progress import is_interactive, print_status_line, showing
+from grail.display.notebook import print_status_line
+from grail.display.progress import is_interactive, showing
 from grail.errors import InvalidInput
 from grail.user_input.quantities import whole
 

@@ -24,7 +24,9 @@ from grail.client.guards.leaf_values import read_state_fields
 from grail.client.maps.views import MapView, Read, SetView, has_map_decimals, plain, published, told
 from grail.client.results.record_frames import build_field_columns
 from grail.contract.app_class.call import DEPLOY
-from grail.contract.compiled.description import HASHES, Method, Outcome, PaymentOut, Payout
+from grail.contract.compiled.claims import HASHES
+from grail.contract.compiled.description import Method
+from grail.contract.compiled.execution_paths import Outcome, PaymentOut, Payout
 from grail.contract.datatypes.abi.record import Record
 from grail.contract.datatypes.abi.results import parse_result_type
 from grail.contract.datatypes.abi.scalars import OWNER, U64

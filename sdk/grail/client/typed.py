@@ -26,7 +26,8 @@ from typing import (
 
 if TYPE_CHECKING:
     from grail.calls.sync_calls import SyncWrapper
-    from grail.client.async_app import ActionCall, AppAction, AppReceipt, AsyncDeployedApp, Preview
+    from grail.client.app_results import AppReceipt
+    from grail.client.async_app import ActionCall, AppAction, AsyncDeployedApp, Preview
     from grail.client.deployed_app import DeployedApp
     from grail.client.orders.views import OrderCancellation
     from grail.contract import pooled_app

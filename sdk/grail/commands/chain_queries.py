@@ -18,7 +18,8 @@ from grail.commands.terminal import READ_EXITS, Json, emit, print_note
 from grail.errors import GrailError, InvalidInput
 
 if TYPE_CHECKING:
-    from grail.connection.connection import Connection, Wallet
+    from grail.connection.blocking_wallet import Wallet
+    from grail.connection.connection import Connection
     from grail.wallet.coins import Coin
 
 verbs = typer.Typer()

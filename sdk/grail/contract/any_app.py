@@ -5,7 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from grail.contract.circuits import compiler
-from grail.contract.circuits.compiler import DEVNET_SETUP, CompiledApp
+from grail.contract.circuits.compiler import CompiledApp
+from grail.contract.circuits.keys.key_file import DEVNET_SETUP
 from grail.contract.circuits.zkapp import ZkApp
 from grail.contract.pooled_app import PooledApp
 from grail.errors import InvalidInput

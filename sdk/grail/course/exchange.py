@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 import grail
-from grail.connection.connection import Wallet
+from grail.connection.blocking_wallet import Wallet
 from grail.course.exercise import (
     Exercise,
     Tried,

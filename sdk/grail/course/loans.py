@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 
 import grail
 from grail.apps.lending.bank import Bank
-from grail.connection.connection import Wallet
+from grail.connection.blocking_wallet import Wallet
 from grail.course.exercise import (
     Exercise,
     Tried,

@@ -8,8 +8,8 @@ from inspect import signature
 from typing import Any
 
 import grail
-from grail.connection.connection import Wallet
-from grail.contract.app_class.utxo_classes import is_action
+from grail.connection.blocking_wallet import Wallet
+from grail.contract.datatypes.declarations.methods import is_action
 from grail.contract.pooled_app import PooledApp
 from grail.course.exercise import Exercise, Tried, format_error_with_hint
 from grail.errors import GrailError

@@ -9,7 +9,6 @@ from contextlib import ExitStack, closing, contextmanager, nullcontext
 from functools import cache
 from typing import Any
 
-from grail.display.notebook import print_status_line as print_status_line  # noqa: PLC0414 -- exports it
 from grail.display.notebook import shell
 
 DELAY = 0.4

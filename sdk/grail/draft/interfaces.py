@@ -16,8 +16,9 @@ from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.interfaces import rules
 from grail.contract.app_class.other_apps.links import SALT, Child, Invoke, hash_signature
 from grail.contract.compiled.adapters import looks_like_adapter
-from grail.contract.compiled.description import Description, ExecutionPath, FactKey, Method, Outcome
+from grail.contract.compiled.description import Description, Method
 from grail.contract.compiled.description_checks.sales import list_swap_sales
+from grail.contract.compiled.execution_paths import ExecutionPath, FactKey, Outcome
 from grail.contract.datatypes.maps.tree import Tree
 from grail.contract.datatypes.maps.witness import OtherAppAccesses
 from grail.contract.execution.plain.around import (

@@ -8,7 +8,8 @@ from typing import Any, Protocol, Self, cast
 
 from grail.contract.app_class.other_apps import rules
 from grail.contract.app_class.other_apps.links import Request, Use
-from grail.contract.compiled.description import Description, ExecutionPath, FactKey, Outcome
+from grail.contract.compiled.description import Description
+from grail.contract.compiled.execution_paths import ExecutionPath, FactKey, Outcome
 from grail.contract.datatypes.bytes32 import halves
 from grail.contract.datatypes.maps.tree import Tree
 from grail.contract.datatypes.maps.witness import Access, OtherAppAccesses

@@ -12,7 +12,7 @@ from dataclasses import replace
 
 from grail.draft.app_call import NO_COIN, AppCall, Planned, add_calls, pick_first_coin
 from grail.draft.assembled import Act, Context
-from grail.draft.draft import INPUT_VSIZE, Charms, Draft, Purse
+from grail.draft.draft import Charms, Draft, Purse
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import NFT, App, Contract, canonical
 from grail.protocol.charms.public_inputs import Inputs
@@ -26,7 +26,7 @@ from grail.protocol.charms.stage_format import (
 )
 from grail.protocol.charms.stages import PURSE_SCRIPT
 from grail.types import TxOut
-from grail.wallet.coins import Coin, select_sats
+from grail.wallet.coins import INPUT_VSIZE, Coin, select_sats
 
 type _PortValue = tuple[int, frozenset[tuple[App, bytes]]]
 """The sats and the charms of a port. No two ports of an app are equal: each has its serial."""

@@ -6,11 +6,13 @@ import json
 from collections.abc import Iterable
 from urllib.parse import quote
 
+from grail.client.chain.apps.deployed_list import format_app_name
 from grail.client.chain.find_app import find_app
 from grail.client.chain.orders.chosen_desks import find_served_exchange, map_desks_to_exchanges
 from grail.client.chain.rosters import books as fetch_backing
 from grail.client.chain.stolen_funds import is_destroyed, sum_funds
 from grail.client.overview.units import ViewUnits
+from grail.client.results.app_table import format_app_id
 from grail.display import Html, html_table, tag
 from grail.display import inside as render_embedded
 from grail.display.key_figures import abbreviate_id
@@ -22,7 +24,7 @@ from grail.page.api.apps import (
     classify_contract,
     fetch_exchange_tokens,
 )
-from grail.page.api.values import format_app_id, format_app_name, resolve_contract
+from grail.page.api.values import resolve_contract
 from grail.page.app_activity import iter_app_transactions
 from grail.page.app_view import render_app_view
 from grail.page.forms import render_card, render_docstring

@@ -11,13 +11,13 @@ from grail.client.orders.terms import DEFAULT_TIP, LIMIT_BLOCKS, MARKET_BLOCKS
 from grail.client.orders.views import PlacedOrder
 from grail.client.overview.exchange import ExchangeSummary, format_singular
 from grail.client.overview.units import ViewUnits
+from grail.client.results.app_table import format_app_id
 from grail.display import Html, amount, tag
 from grail.display.key_figures import Unit
 from grail.errors import InvalidInput
 from grail.markup import join
 from grail.page.amounts import render_amount_box, render_unit_field
 from grail.page.api.orders import FINISHED_ORDERS, collect_orders
-from grail.page.api.values import format_app_id
 from grail.page.app_state import render_responsive_table
 from grail.page.block_times import describe_duration
 from grail.page.forms import (

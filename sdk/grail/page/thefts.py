@@ -8,13 +8,13 @@ from urllib.parse import quote
 
 from grail.client.chain.stolen_funds import describe_vault_loss, find_thefts, sum_funds
 from grail.client.overview.units import ViewUnits
+from grail.client.results.app_table import format_app_id
 from grail.client.results.reserves import Reserves
 from grail.display import Html, amount, tag
 from grail.errors import InvalidInput
 from grail.markup import join
 from grail.page.amounts import render_holdings
 from grail.page.api.thefts import list_local_deposits
-from grail.page.api.values import format_app_id
 from grail.page.forms import render_form, render_form_output, render_select
 from grail.page.transactions import render_tx_link
 from grail.payments.session import Session

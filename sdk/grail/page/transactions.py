@@ -6,6 +6,7 @@ import json
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 
 from grail.bitcoin.tx import Tx
+from grail.client.chain.apps.deployed_list import format_app_name
 from grail.client.chain.tracing.from_chain import list_actions_in_stage
 from grail.client.chain.transactions.summaries import (
     NamedFlows,
@@ -27,7 +28,6 @@ from grail.display.key_figures import abbreviate_id, format_field_label
 from grail.errors import InvalidInput
 from grail.page.api import formatting
 from grail.page.api.effects import read_action_effects
-from grail.page.api.values import format_app_name
 from grail.page.call_names import name_transaction
 from grail.page.names import find_view_path
 from grail.page.public.session import is_visitor

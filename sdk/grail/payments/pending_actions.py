@@ -14,7 +14,6 @@ from grail.draft.assembled import Assembled
 from grail.errors import CoinsTaken, GrailError, InvalidInput
 from grail.payments import ancestor_fees, coin_selection, recovery
 from grail.payments.flow import flow_of
-from grail.payments.hints import CANCELLATION
 from grail.payments.multipart.progress import CallProgress, find_progress, mark_given_up
 from grail.payments.multipart.records import MultipartRecord
 from grail.payments.operation import CoinPolicy
@@ -28,6 +27,7 @@ from grail.payments.pending_calls import (
     list_pending_calls,
 )
 from grail.payments.receipt import Receipt
+from grail.payments.records import CANCELLATION
 from grail.payments.send import retry_while_coins_locked
 from grail.payments.session import Session
 from grail.types import Txid

@@ -9,10 +9,10 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
-from grail.payments.hints import CANCELLATION, RECOVERY
+from grail.payments.hints import RECOVERY
 from grail.payments.multipart.progress import CallProgress, list_progress, make_paid_part_record
 from grail.payments.operation import get_idempotency_key
-from grail.payments.records import Outgoing
+from grail.payments.records import CANCELLATION, Outgoing
 from grail.payments.session import Session
 from grail.payments.status import DROPPED, REPLACED, TxStatus
 from grail.types import OutPoint, Txid

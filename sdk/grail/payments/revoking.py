@@ -15,7 +15,7 @@ from grail.draft.draft import Purse
 from grail.draft.fee_limit import ANY_USUAL
 from grail.errors import InsufficientFunds, Unavailable
 from grail.payments import hints
-from grail.payments.records import Outgoing
+from grail.payments.records import CANCELLATION, Outgoing
 from grail.payments.send_context import SendContext
 from grail.types import Txid
 from grail.wallet.coins import Coin
@@ -100,7 +100,7 @@ def _list_psbts_to_outbid(
     """Cancellations are left out, or each repeat of one would cost more than the last."""
     outpoints = {coin.outpoint for coin in coins}
     jobs = (unsigned.job for unsigned in session.outbox.prepared.list(script))
-    return [job for job in jobs if job.what != hints.CANCELLATION and job.coins & outpoints]
+    return [job for job in jobs if job.what != CANCELLATION and job.coins & outpoints]
 
 
 def _estimate_rate(job: Outgoing) -> int:

@@ -18,10 +18,10 @@ from typing import Any, cast
 
 from grail.contract.app_class.call import Call
 from grail.contract.datatypes.composites.runs import get_original_class
-from grail.contract.execution.debug.printing import MUTATING_FUNCTIONS
+from grail.contract.execution.debug.printed_effects import MUTATING_FUNCTIONS
 from grail.contract.execution.plain.app import PlainApp
 from grail.contract.reflection import source
-from grail.contract.reflection.instructions import summarize_bytecode
+from grail.contract.reflection.instructions import iter_code_objects, summarize_bytecode
 from grail.verification.containers import SymbolicDict
 from grail.verification.loops import Bag, Lazy
 from grail.verification.numbers import HEAP_TYPE, is_user_function
@@ -97,7 +97,7 @@ def _iter_reachable(roots: Iterable[Any], attributes: Iterable[str] = ()) -> Ite
             waiting += _iter_referents(value)
             if isinstance(value, FunctionType) and is_user_function(value):
                 names.update(summarize_bytecode(value.__code__).names)
-                waiting += (code.co_consts for code in source.iter_code_objects(value.__code__))
+                waiting += (code.co_consts for code in iter_code_objects(value.__code__))
             elif type(value) is str:  # for `getattr`
                 names.add(value)
         if not waiting:

@@ -16,8 +16,8 @@ from grail.contract.datatypes.abi.scalars import Digest
 from grail.contract.datatypes.bytes32.traced import Bytes32
 from grail.contract.datatypes.declarations.app_values import AppId
 from grail.contract.datatypes.maps.hashes import Hash, Note
-from grail.contract.datatypes.values import NOBODY, Owner, Text, text_number
-from grail.contract.language.texts import MAX_LONG_TEXT
+from grail.contract.datatypes.values import NOBODY, Owner, Text
+from grail.contract.language.texts import MAX_LONG_TEXT, text_number
 from grail.runtime.code_origin import (
     Origin,
     find_origin,

@@ -15,8 +15,9 @@ from unittest import mock
 from drivers.circuits import quick
 
 from grail.apps.zkbtc.rules import ZkBtc
+from grail.contract.circuits.action_spec import ActionSpec
 from grail.contract.circuits.compiler import CompiledApp, compile_app
-from grail.contract.circuits.zkapp import ActionSpec, Kind, Transaction, ZkApp, action
+from grail.contract.circuits.zkapp import Kind, Transaction, ZkApp, action
 from grail.protocol.charms import fact_list
 from grail.protocol.charms.fact_list import OWN, Name
 

@@ -12,7 +12,8 @@ from functools import partial
 import pytest
 from scenarios.chain_life import Life
 
-from grail.connection.connection import Connection, Wallet
+from grail.connection.blocking_wallet import Wallet
+from grail.connection.connection import Connection
 from grail.protocol.charms.app import Contract
 from grail.quorum.transport import Transport
 from grail_devnet import networks_for_tests

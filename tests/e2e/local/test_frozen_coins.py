@@ -15,7 +15,7 @@ from grail.apps.zkbtc.peg_in import SETTLE, draft_peg_in
 from grail.apps.zkbtc.peg_out import draft_peg_out
 from grail.bitcoin.psbt import Psbt
 from grail.bitcoin.tx import Tx, TxIn
-from grail.connection.connection import Wallet
+from grail.connection.blocking_wallet import Wallet
 from grail.draft.assembled import Act
 from grail.draft.draft import Draft, Purse
 from grail.errors import InvalidInput, Refused

@@ -8,7 +8,8 @@ from harness.waiting import until
 from grail.apps.zkbtc.peg_in import draft_peg_in
 from grail.apps.zkbtc.peg_out import draft_peg_out
 from grail.bitcoin.tx import Tx, TxIn
-from grail.connection.connection import Connection, Wallet
+from grail.connection.blocking_wallet import Wallet
+from grail.connection.connection import Connection
 from grail.draft.assembled import Assembled
 from grail.draft.draft import Purse
 from grail.errors import Refused

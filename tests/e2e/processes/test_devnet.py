@@ -26,8 +26,8 @@ from grail.errors import InvalidInput, NodeUnfit, Unavailable
 from grail.storage.network_file import find, networks_folder, start_time
 from grail.wallet.account import Account
 from grail_devnet.backend.processes import Process, ProcessBackend
-from grail_devnet.devnet import Devnet, end_network
-from grail_devnet.network.state import StateFolder
+from grail_devnet.devnet import Devnet
+from grail_devnet.network.state import StateFolder, end_network
 from grail_devnet.networks_for_tests import OPERATORS
 
 pytestmark = [pytest.mark.devnet, pytest.mark.usefixtures("state")]

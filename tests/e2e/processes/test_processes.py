@@ -13,10 +13,11 @@ from pathlib import Path
 import pytest
 
 from grail.errors import InvalidInput, Unavailable
+from grail.storage.devnet_processes import PROCESSES_FILE
 from grail.storage.network_file import start_time
 from grail.storage.private_files import private_folder
 from grail_devnet.backend.fork_server import Hosted
-from grail_devnet.backend.processes import PROCESSES_FILE, Process, ProcessBackend, inert
+from grail_devnet.backend.processes import Process, ProcessBackend, inert
 
 pytestmark = pytest.mark.devnet
 

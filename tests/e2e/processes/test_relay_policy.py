@@ -7,12 +7,11 @@ from collections.abc import Sequence
 import pytest
 
 from grail.bitcoin.network import REGTEST
-from grail.bitcoin.script import dust_limit
+from grail.bitcoin.script import check_payable, dust_limit
 from grail.bitcoin.tx import MAX_STANDARD_WEIGHT, Tx, TxIn
 from grail.errors import InvalidInput
 from grail.types import TxOut
 from grail.wallet.account import Account
-from grail_enclave.rules.sizes import check_payable
 
 pytestmark = pytest.mark.devnet
 

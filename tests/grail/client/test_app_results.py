@@ -14,7 +14,7 @@ import grail
 from grail import I64, U64, Call, Guarded, Owner, PooledApp, Token, action, where
 from grail.client import async_app
 from grail.contract.compiled import app_bytes
-from grail.contract.datatypes.values import text_number, text_of
+from grail.contract.language.texts import text_number, text_of
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput, Unsatisfied, escaped
 from grail.page.app_state import render_stale_warning

@@ -27,7 +27,7 @@ from reference_models.two_meanings import (
     simulation_says,
 )
 
-from grail.contract.compiled.description import FailingPath
+from grail.contract.compiled.execution_paths import FailingPath
 from grail.contract.execution.plain import numbers
 from grail.contract.execution.plain.call import PlainCall
 from grail.errors import InvalidInput

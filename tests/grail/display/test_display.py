@@ -27,7 +27,8 @@ from grail.protocol.charms.roster_record import Record
 from grail.protocol.charms.spell import Spell
 from grail.storage.store import MemoryStore
 from grail.types import OutPoint, Txid, TxOut
-from grail.views.views import Balances, PoolView, SpellView
+from grail.views.pools import PoolView
+from grail.views.views import Balances, SpellView
 from grail.wallet.account import Account
 from grail.wallet.coins import Balance, Coin
 from grail.wallet.names import Labels

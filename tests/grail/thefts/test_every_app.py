@@ -14,8 +14,8 @@ from gallery import NAMES
 from scenarios.page_world import Served
 
 import grail
+from grail.client.results.app_table import format_app_id
 from grail.errors import InvalidInput
-from grail.page.api.values import format_app_id
 from grail.starter.fund import Fund
 
 RULES = {"": "ProofInvalid", "no proof": "ProofMissing"}

@@ -8,10 +8,10 @@ import pytest
 from generators import spellbook as book
 from generators.spellbook import ZKBTC, Draft, coin, escrow, guard, outpoint, person
 
+from grail.bitcoin.script import check_payable
 from grail.errors import InvalidInput, SpellIncorrect
 from grail.protocol.charms.spell import Inputs
 from grail.types import TxOut
-from grail_enclave.rules.sizes import check_payable
 
 DEPOSITS = 1_000
 VAULT = 500_000

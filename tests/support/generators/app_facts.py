@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from grail import native
-from grail.contract.compiled.description import Description, ExecutionPath, Outcome
+from grail.contract.compiled.description import Description
+from grail.contract.compiled.execution_paths import ExecutionPath, Outcome
 from grail.contract.pooled_app import CARRIER
 from grail.errors import Unsatisfied
 from grail.protocol.charms.fact_list import IN, OUT, OWN, Fact, Name

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from grail.contract.compiled.description import Description, Outcome
+from grail.contract.compiled.description import Description
+from grail.contract.compiled.execution_paths import Outcome
 from grail.contract.pooled_app import CARRIER
 from grail.protocol.charms.fact_list import IN, OUT, OWN, Fact, Name
 

@@ -9,7 +9,7 @@ from grail.contract.audit.evaluation.evaluator import InvariantEvaluator
 from grail.contract.audit.named_values import OWNERS
 from grail.contract.audit.steps import StepInput
 from grail.contract.audit.views import to_builtin_value
-from grail.contract.datatypes.values import has_wide
+from grail.contract.language.running import has_wide
 from grail.verification import counterexamples, samples
 from grail.verification.paths import Unreadable
 from grail.verification.steps import StateOnly, translate_invariant

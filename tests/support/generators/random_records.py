@@ -22,6 +22,7 @@ from grail.contract.checks import sample_runs
 from grail.contract.checks.samples import MockAppResolver, Sample, SampledApp
 from grail.contract.execution import branches, class_strategies
 from grail.contract.execution.merging.plan import plans_by_layout
+from grail.contract.execution.merging.running import TooManyPaths
 from grail.contract.execution.plain.around import CallContext
 from grail.contract.execution.plain.outline import describe_without_circuits
 from grail.contract.execution.traced.other_apps import CompiledClass
@@ -210,7 +211,7 @@ def judge(seed, *, calls=12, unique=False, body=None):
     try:
         with warnings.catch_warnings(action="ignore"):
             traced = pooled_compiler._trace_app(module.App)
-    except branches.TooManyPaths:
+    except TooManyPaths:
         return "too many paths"
     except InvalidInput as error:
         if not any(limit in str(error) for limit in ("has room for", "writes maps more than")):

@@ -17,10 +17,10 @@ import grail
 from grail import native
 from grail.contract.app_class.layout import Layout
 from grail.contract.app_class.utxo_classes import CARRIER, maps_of
-from grail.contract.compiled.description import ExecutionPath, FailingPath, Method, Outcome
+from grail.contract.compiled.description import Method
+from grail.contract.compiled.execution_paths import ExecutionPath, FailingPath, Outcome
 from grail.contract.datatypes.maps.journal import WORD_BITS, EventShape
 from grail.contract.datatypes.maps.tree import Tree
-from grail.contract.datatypes.values import text_number
 from grail.contract.execution import branches
 from grail.contract.execution.plain.app import PlainApp
 from grail.contract.execution.plain.coins import ESCROW, Coin
@@ -28,6 +28,7 @@ from grail.contract.execution.plain.maps import get_map_writes
 from grail.contract.execution.plain.refusal import Refusal
 from grail.contract.execution.plain.stored import apply_map_writes
 from grail.contract.execution.traced.path_data import describe_execution_path
+from grail.contract.language.texts import text_number
 from grail.contract.pipeline import pooled_compiler
 from grail.contract.pooled_app import PooledApp
 from grail.errors import InvalidInput, Unsatisfied

@@ -12,7 +12,8 @@ from dataclasses import dataclass
 from grail.client.chain.rosters import books
 from grail.client.deposits import PendingDeposit
 from grail.client.results.reserves import Reserves
-from grail.connection.connection import Connection, Wallet, connect
+from grail.connection.blocking_wallet import Wallet
+from grail.connection.connection import Connection, connect
 from grail.protocol.charms.app import App, Contract, canonical
 from grail_devnet.devnet import Devnet
 from grail_devnet.network.roster_change import RosterChanged

@@ -14,11 +14,11 @@ from grail.bitcoin import script
 from grail.contract.circuits.compiler import CompiledApp
 from grail.display import amount
 from grail.draft.assembled import Act, Assembled, Context
-from grail.draft.draft import CARRIER, INPUT_VSIZE, Draft, Payment, Purse
+from grail.draft.draft import CARRIER, Draft, Payment, Purse
 from grail.draft.fee_limit import SHARE, at_rate
 from grail.errors import InsufficientFunds, InvalidInput
 from grail.protocol.charms.vault_rules import MAX_VAULT_INPUTS, VAULT_OUTPUT
-from grail.wallet.coins import Coin
+from grail.wallet.coins import INPUT_VSIZE, Coin
 
 TOO_SMALL = "peg_out_too_small"
 """The code of the error for a peg-out that is not worth its fee."""

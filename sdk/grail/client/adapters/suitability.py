@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from grail.client.exchanges.market import Quotes
 from grail.client.orders.deploying import iter_trial_runs
-from grail.contract.compiled.description import Description, ExecutionPath
+from grail.contract.compiled.description import Description
 from grail.contract.compiled.description_checks.sales import list_swap_sales
+from grail.contract.compiled.execution_paths import ExecutionPath
 from grail.contract.compiled.input_sources import InputSources
 from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import Fact, Name

@@ -10,7 +10,8 @@ from typing import cast
 from grail.client.guards.leaf_values import iter_field_leaves, iter_input_leaves
 from grail.client.maps.reads import iter_read_leaves
 from grail.contract.compiled.app_bytes import IMPLICIT_RESULT_TYPES
-from grail.contract.compiled.description import Description, Method, Outcome
+from grail.contract.compiled.description import Description, Method
+from grail.contract.compiled.execution_paths import Outcome
 from grail.contract.datatypes.abi.composites import SignedMessageType
 from grail.contract.datatypes.abi.results import join_pieces
 from grail.contract.datatypes.abi.scalars import OWNER, TOKEN

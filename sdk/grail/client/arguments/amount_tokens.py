@@ -10,7 +10,7 @@ from functools import cache, partial
 from itertools import chain
 
 from grail.calls.user_warnings import warn
-from grail.client.apps.amount_declarations import PRICE_PATHS, SHARES, Declarations
+from grail.client.apps.amount_declarations import PRICE_PATHS
 from grail.client.arguments.amount_checks import (
     TokenLister,
     WrittenAmount,
@@ -41,7 +41,7 @@ from grail.user_input.amount_parser import (
     parse_pair_price,
     parse_price,
 )
-from grail.wallet.amount_formatter import collect_token_numbers
+from grail.wallet.amount_formatter import SHARES, Declarations, collect_token_numbers
 from grail.wallet.names import Labels
 
 

@@ -21,7 +21,6 @@ from typing import Any
 
 from grail.calls.missing_arguments import ValueKind, describe_skipped
 from grail.client.adapters.naming import AdaptedExchange, strip_adapter_note
-from grail.client.apps.amount_declarations import Declarations
 from grail.client.apps.messages import read_signed_message
 from grail.client.arguments.amount_checks import (
     TokenLister,
@@ -34,7 +33,7 @@ from grail.client.arguments.private_arguments import mask_errors
 from grail.client.guards.leaf_values import flatten_inputs
 from grail.client.lists.defaults import find_parameter_defaults
 from grail.client.lists.entries import ParsedEntries, read_list_argument
-from grail.client.max_amount.request import MAX, MaxAmount, MaxRequest, read_max_request
+from grail.client.max_amount.request import MaxAmount, MaxRequest, read_max_request
 from grail.client.prices.feed import CalleeFeeds, FeedBackend, NoPrices, PriceFeed
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.secret import Secret
@@ -63,6 +62,8 @@ from grail.protocol.charms.public_inputs import MAX_ROWS
 from grail.runtime.web_wording import advice
 from grail.types import OutPoint
 from grail.user_input.amount_parser import parse_amount
+from grail.user_input.quantities import MAX
+from grail.wallet.amount_formatter import Declarations
 from grail.wallet.coins import Coin
 from grail.wallet.named_values import OwnerName
 from grail.wallet.names import Labels

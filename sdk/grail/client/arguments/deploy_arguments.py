@@ -10,7 +10,7 @@ from typing import Any
 from grail.apps.lending.first_price import Priced, tell_first_price
 from grail.apps.pool.locked_shares import check_locked_shares
 from grail.calls.user_warnings import warn
-from grail.client.apps.amount_declarations import SHARES, has_first_price
+from grail.client.apps.amount_declarations import has_first_price
 from grail.client.arguments.amount_tokens import AmountTokens
 from grail.client.arguments.app_arguments import ArgumentReader, Arguments
 from grail.client.arguments.call_options import split_options
@@ -39,6 +39,7 @@ from grail.user_input.basis_points import (
 )
 from grail.user_input.quantities import split_amount
 from grail.user_input.short_repr import as_given
+from grail.wallet.amount_formatter import SHARES
 from grail.wallet.token_decimals import check_decimals, read_supply_units
 
 DEPLOY_OPTIONS = frozenset({"name", "decimals", "keys", "fee_rate", "fee_limit", "once"})

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any, Protocol
 
 from grail.calls.open_payments import tracks_payments
+from grail.client.app_results import AppReceipt
 from grail.client.apps.amount_declarations import read_declarations
 from grail.client.arguments.call_options import (
     USE_OPTIONS,
@@ -30,13 +31,7 @@ from grail.client.arguments.deploy_arguments import (
     read_app_class,
     split_deploy_keywords,
 )
-from grail.client.async_app import (
-    ActionCall,
-    AppAction,
-    AppReceipt,
-    AsyncDeployedApp,
-    Preview,
-)
+from grail.client.async_app import ActionCall, AppAction, AsyncDeployedApp, Preview
 from grail.client.chain.adapters import (
     needs_adapter,
     open_exchange,

@@ -23,7 +23,7 @@ from grail.client.app_coins import (
     serial_of,
 )
 from grail.client.app_results import Renamed
-from grail.client.apps.amount_declarations import Declarations, load_declarations, read_declarations
+from grail.client.apps.amount_declarations import load_declarations, read_declarations
 from grail.client.arguments.app_arguments import ArgumentReader, Arguments, CoinHandle
 from grail.client.chain.apps import known_adapters, opening, owners, related_apps
 from grail.client.chain.maps.index import load_trees_at
@@ -32,7 +32,8 @@ from grail.client.chain.stolen_funds import is_destroyed
 from grail.client.prices.feed import CalleeFeeds, PriceFeed
 from grail.client.prices.forwarding import find_forwarded_prices
 from grail.contract.app_class.call import STATE
-from grail.contract.compiled.description import Description, ExecutionPath, Method, Outcome
+from grail.contract.compiled.description import Description, Method
+from grail.contract.compiled.execution_paths import ExecutionPath, Outcome
 from grail.contract.datatypes.abi.composites import ForeignCoinType
 from grail.contract.datatypes.abi.results import parse_result_type
 from grail.contract.datatypes.abi.scalars import OWNER, TOKEN, get_scalar
@@ -61,6 +62,7 @@ from grail.protocol.charms.spell import MAX_CONTRACTS
 from grail.protocol.charms.state import element, kind_of
 from grail.runtime.web_wording import advice
 from grail.types import OutPoint
+from grail.wallet.amount_formatter import Declarations
 from grail.wallet.coins import Coin
 from grail.wallet.ledger import Tokens
 from grail.wallet.named_values import Gets

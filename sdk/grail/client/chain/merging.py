@@ -9,7 +9,7 @@ from itertools import count
 
 from grail import codec
 from grail.draft.assembled import Assembled
-from grail.draft.draft import INPUT_VSIZE, Draft, Payment, Purse, can_fit_in_spell
+from grail.draft.draft import Draft, Payment, Purse, can_fit_in_spell
 from grail.draft.fee_limit import FeeLimit, check_worth
 from grail.errors import InvalidInput
 from grail.payments import coin_selection
@@ -22,7 +22,7 @@ from grail.payments.recovery import resume_call
 from grail.payments.send import Payer, send, with_shortlist
 from grail.protocol.charms import spell as spells
 from grail.protocol.charms.app import App
-from grail.wallet.coins import MOST_COINS, Coin, plain
+from grail.wallet.coins import INPUT_VSIZE, MOST_COINS, Coin, plain
 from grail.wallet.shortlist import Shortlist
 
 OPERATION_NAME = "merge"

@@ -39,9 +39,7 @@ from grail.client.liquidity.arguments import Position, Prices, check_amount_type
 from grail.client.liquidity.receipts import LiquidityReceipt
 from grail.client.liquidity.results import LiquidityQuote
 from grail.client.liquidity.terms import ADD, REMOVE, LiquidityTerms, Request
-from grail.client.together.linked import Gets
-from grail.client.together.receipts import StepReceipt
-from grail.client.together.receipts import SwapReceipt as SwapReceipt  # noqa: PLC0414 -- exports it
+from grail.client.together.receipts import StepReceipt, SwapReceipt
 from grail.client.together.routes import (
     SLIPPAGE_HINT,
     HasRoute,
@@ -57,6 +55,7 @@ from grail.types import OutPoint
 from grail.user_input.quantities import (
     has_amount_text,
 )
+from grail.wallet.named_values import Gets
 from grail.wallet.names import Pool, Token
 
 MIN_OUT_HINT = "set the minimum that you accept with min_out= or --min-out"

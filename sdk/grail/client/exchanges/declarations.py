@@ -19,10 +19,11 @@ from grail.contract.datatypes.composites.references import release_records
 from grail.contract.datatypes.list_fields import get_own_annotations
 from grail.contract.execution.plain.around import CallContext
 from grail.contract.execution.plain.coins import Coin
-from grail.contract.execution.plain.maps import Content
 from grail.contract.execution.plain.numbers import NO, YES, Unsigned
 from grail.contract.execution.plain.refusal import Refusal
+from grail.contract.execution.plain.stored import Content
 from grail.contract.language.liquidity_actions import LiquidityActions
+from grail.contract.language.running import current_plain_call
 from grail.contract.language.trades import RESERVES_HINT, Trades
 from grail.errors import InvalidInput
 
@@ -191,7 +192,7 @@ class StatedFee:
             "bool": NO if side else YES,
             "amount": Unsigned(amount_in),
         }
-        context_token = values.current_plain_call.set(tx)
+        context_token = current_plain_call.set(tx)
         try:
             units = getattr(tx.main_utxo, str(self._fee))(
                 **{n: values_by_role[role] for n, role in self._roles.items()}
@@ -202,7 +203,7 @@ class StatedFee:
                 f"{self._name} cannot compute the fee for {amount_in:,}: {reason}"
             ) from None
         finally:
-            values.current_plain_call.reset(context_token)
+            current_plain_call.reset(context_token)
             release_records(tx)
         return int(units) if isinstance(units, int) else units
 
@@ -226,7 +227,7 @@ class StatedReserves:
             tx, instance = app.prepare_view_call(
                 state.main_utxo, slots, state.maps, state.height, state.context
             )
-        context_token = values.current_plain_call.set(tx)
+        context_token = current_plain_call.set(tx)
         try:
             amounts = self._read_amounts(tx, instance, len(tokens))
             reserves = dict(zip(tokens, amounts, strict=True))
@@ -237,7 +238,7 @@ class StatedReserves:
             reason = rejection.error().args[0]
             raise InvalidInput(f"{self._subject}, which fails: {reason}") from None
         finally:
-            values.current_plain_call.reset(context_token)
+            current_plain_call.reset(context_token)
             release_records(tx)
         return reserves
 

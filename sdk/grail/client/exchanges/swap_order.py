@@ -18,7 +18,6 @@ from grail.apps.pool.stated_limits import (
 from grail.client.arguments.call_options import read_slippage
 from grail.client.exchanges.leftovers import describe_leftovers, format_leftovers
 from grail.client.exchanges.market import Quotes
-from grail.client.exchanges.paths import MAX_POOLS as MAX_POOLS  # noqa: PLC0414 -- exports it
 from grail.client.exchanges.paths import (
     PathQuote,
     build_hops,

@@ -13,7 +13,8 @@ from typing import cast
 
 from grail.client.guards.name_clashes import AppWarning
 from grail.contract.app_class.any_token.rejections import ADDED_TO_PAYMENT
-from grail.contract.compiled.description import Description, ExecutionPath, TokenOf
+from grail.contract.compiled.description import Description
+from grail.contract.compiled.execution_paths import ExecutionPath, TokenOf
 from grail.protocol.charms.app import Contract
 from grail.protocol.charms.fact_list import OWN, Name
 from grail.protocol.charms.spell import MAX_CONTRACTS

@@ -14,7 +14,9 @@ from contextlib import suppress
 from typing import NamedTuple, cast
 
 from grail.contract.app_class.other_apps.reads import SAME_APP
-from grail.contract.compiled.description import Description, ExecutionPath, Input, Terms
+from grail.contract.compiled.claims import Terms
+from grail.contract.compiled.description import Description
+from grail.contract.compiled.execution_paths import ExecutionPath, Input
 from grail.draft.app_call import AppOnChain
 from grail.draft.other_apps import follow_route
 from grail.errors import GrailError

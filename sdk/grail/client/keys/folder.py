@@ -14,7 +14,8 @@ import anyio
 from grail.contract.circuits.ceremony.folder import verify
 from grail.contract.circuits.ceremony.keys import Keys
 from grail.contract.circuits.compiler import CompiledApp
-from grail.contract.circuits.keys.zkeys import get_zkey_hashes, with_zkeys
+from grail.contract.circuits.keys.key_file import get_zkey_hashes
+from grail.contract.circuits.keys.zkeys import with_zkeys
 from grail.contract.compiled.description import Description
 from grail.display import notebook
 from grail.errors import GrailError, InvalidInput, TooLarge, WrongArguments

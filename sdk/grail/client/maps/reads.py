@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 
 from grail.client.guards.leaf_values import collect_numbers, iter_row_leaves
-from grail.contract.compiled.description import Outcome
+from grail.contract.compiled.execution_paths import Outcome
 from grail.contract.datatypes.abi.defined import count_words
 from grail.contract.datatypes.abi.scalars import HASH
 from grail.contract.datatypes.abi.types import Leaf

@@ -11,9 +11,9 @@ from collections.abc import Iterable, Mapping
 from grail.client.arguments.private_arguments import is_private_input
 from grail.client.guards.leaf_values import iter_input_leaves, replace_input_leaves
 from grail.contract.compiled.description import Method
+from grail.contract.datatypes.abi.composites import NOTE_PART
 from grail.contract.datatypes.abi.scalars import BOOL, BYTES32, HASH, U128, Integer
 from grail.contract.datatypes.abi.types import Leaf, Scalar
-from grail.contract.datatypes.maps.hashes import NOTE_PART
 from grail.contract.datatypes.maps.journal import ID_BITS
 
 _MASK = (1 << ID_BITS) - 1

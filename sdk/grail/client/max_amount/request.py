@@ -11,7 +11,6 @@ from grail.contract.datatypes.abi.scalars import BYTES32, Integer
 from grail.contract.datatypes.abi.types import AbiType
 from grail.errors import InvalidInput
 from grail.user_input.amount_parser import Asset
-from grail.user_input.quantities import MAX as MAX  # noqa: PLC0414 -- exports it
 from grail.user_input.quantities import is_max_word
 
 

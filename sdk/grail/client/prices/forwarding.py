@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections import defaultdict
 from typing import NamedTuple
 
-from grail.contract.compiled.description import ExecutionPath, Method
+from grail.contract.compiled.description import Method
+from grail.contract.compiled.execution_paths import ExecutionPath
 from grail.contract.compiled.input_sources import InputSources
 from grail.contract.datatypes.abi.composites import PriceType
 

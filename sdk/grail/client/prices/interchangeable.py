@@ -15,8 +15,8 @@ from grail.client.prices.declarations import (
     list_signed_prices,
     to_field_name,
 )
-from grail.contract.app_class.utxo_classes import place
 from grail.contract.compiled.description import SATS, Description
+from grail.contract.datatypes.declarations.methods import place
 from grail.errors import InvalidInput
 from grail.wallet.amount_formatter import SHARES, Declarations
 

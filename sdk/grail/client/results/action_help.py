@@ -5,7 +5,8 @@ from __future__ import annotations
 from contextlib import suppress
 from inspect import Parameter, Signature
 
-from grail.contract.compiled.description import Description, FailingPath, Method
+from grail.contract.compiled.description import Description, Method
+from grail.contract.compiled.execution_paths import FailingPath
 from grail.contract.datatypes.abi.scalars import OWNER
 from grail.contract.datatypes.abi.types import Scalar
 from grail.contract.execution.functions.text_length import NO_TEXT

@@ -21,14 +21,9 @@ from __future__ import annotations
 import typing
 from typing import NoReturn
 
-from grail.contract.app_class.utxo_classes import (
-    Held,
-    MainUtxo,
-    classes_in,
-    current_traced_call,
-    fields_of,
-)
-from grail.contract.datatypes.values import U64, Condition, Number, Owner, as_number, misused
+from grail.contract.app_class.utxo_classes import Held, MainUtxo, classes_in, fields_of
+from grail.contract.datatypes.values import U64, Condition, Number, Owner, as_number
+from grail.contract.language.running import current_traced_call, misused
 from grail.errors import InvalidInput
 from grail.protocol.charms.public_inputs import MAX_ROWS, MAX_TERMS
 from grail.zk import location

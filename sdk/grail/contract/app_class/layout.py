@@ -46,13 +46,9 @@ from grail.contract.datatypes.list_fields import get_own_annotations
 from grail.contract.datatypes.maps.journal import Journal
 from grail.contract.datatypes.own_tokens import identity
 from grail.contract.datatypes.signed import parameter as messages
-from grail.contract.datatypes.values import (
-    Signed,
-    Token,
-    Wide,
-    misused,
-)
+from grail.contract.datatypes.values import Signed, Token, Wide
 from grail.contract.language.powers import PowerSearch
+from grail.contract.language.running import misused
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import OWN, FieldRef

@@ -8,7 +8,8 @@ from typing import Any
 from grail.contract.app_class.utxo_classes import get_own_tokens
 from grail.contract.datatypes.declarations.chosen_tokens import Chosen
 from grail.contract.datatypes.own_tokens.fields import make_supply_field_name
-from grail.contract.datatypes.values import misused, where
+from grail.contract.datatypes.values import where
+from grail.contract.language.running import misused
 
 NOT_OWN_TOKEN = "the app can mint and burn only its own tokens"  # noqa: S105 -- not a secret
 

@@ -7,8 +7,8 @@ from typing import Any, NamedTuple
 
 from grail.contract.app_class.utxo_classes import SATS
 from grail.contract.datatypes.declarations.app_values import offers_swaps
-from grail.contract.datatypes.values import misused
 from grail.contract.language.public_names import described
+from grail.contract.language.running import misused
 from grail.errors import GrailError
 
 SWAP_LABEL = "tx.swap"

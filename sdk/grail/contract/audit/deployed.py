@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from grail.contract.app_class.utxo_classes import SATS, FieldClass
+from grail.contract.app_class.utxo_classes import SATS
 from grail.contract.audit.leaf_classes import flatten_row
 from grail.contract.audit.named_values import AppOwner, NamedId
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import AuditState
 from grail.contract.audit.views import MapAttribute, View
+from grail.contract.datatypes.field_classes import FieldClass
 from grail.contract.datatypes.signed.keys import PublicKey
 from grail.contract.datatypes.values import OracleKey, Owner, Token
 from grail.contract.execution.plain.app import PlainApp

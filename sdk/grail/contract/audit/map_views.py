@@ -17,8 +17,7 @@ from grail.contract.audit.view_values import is_optional_type
 from grail.contract.datatypes.maps.declared import Declared
 from grail.contract.datatypes.maps.journal import Numbers
 from grail.contract.execution.plain.map_sizes import MapSizes
-from grail.contract.execution.plain.maps import Content
-from grail.contract.execution.plain.stored import Snapshot
+from grail.contract.execution.plain.stored import Content, Snapshot
 
 Decode = Callable[[Any, int], Any]
 """Converts a stored number of the given type."""

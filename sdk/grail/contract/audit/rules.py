@@ -28,6 +28,7 @@ from grail.contract.execution.debug import printing
 from grail.contract.execution.debug.printed_effects import replace_results, split_conditional
 from grail.contract.execution.tracer_checks import endless_loops
 from grail.contract.reflection import source
+from grail.contract.reflection.instructions import iter_code_objects
 from grail.contract.reflection.source_text import differs_from_file, format_reload_hint
 from grail.contract.reflection.traced_code import CodeReplacements
 from grail.errors import InvalidInput
@@ -385,4 +386,4 @@ def _compile_with_closure(original: CodeType, tree: ast.FunctionDef) -> CodeType
     module = ast.Module([ast.FunctionDef("_", parameters, [inside], [])], [])
     code = compile(ast.fix_missing_locations(module), original.co_filename, "exec")
     # after the module, the function and the class around it
-    return list(source.iter_code_objects(code))[3]
+    return list(iter_code_objects(code))[3]

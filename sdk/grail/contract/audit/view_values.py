@@ -8,8 +8,8 @@ from grail.contract.audit.named_values import NamedBytes, NamedId
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.datatypes.abi.scalars import get_scalar
 from grail.contract.datatypes.composites.packed import Packed
-from grail.contract.datatypes.values import Id, Number, Text, text_number
-from grail.contract.language.texts import MAX_LONG_TEXT
+from grail.contract.datatypes.values import Id, Number, Text
+from grail.contract.language.texts import MAX_LONG_TEXT, text_number
 
 
 class TextValue(str):

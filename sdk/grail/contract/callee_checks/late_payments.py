@@ -22,7 +22,8 @@ from grail.contract.app_class.utxo_classes import (
 )
 from grail.contract.callee_checks.field_values import FieldValues
 from grail.contract.callee_checks.late_uses import InterfacePayment, LateFlows, LatePayment, LateUse
-from grail.contract.compiled.description import SATS, Description, ExecutionPath
+from grail.contract.compiled.description import SATS, Description
+from grail.contract.compiled.execution_paths import ExecutionPath
 from grail.contract.compiled.input_sources import InputSources
 from grail.contract.datatypes.declarations.app_values import AppId
 from grail.contract.datatypes.own_tokens import identity

@@ -23,10 +23,10 @@ from grail.contract.app_class.utxo_classes import (
     attributes_of,
     classes_in,
     collect_app_code,
-    given_defaults,
     view_methods_of,
 )
 from grail.contract.checks import ignored_code, limits
+from grail.contract.datatypes.declarations.methods import given_defaults
 from grail.contract.datatypes.list_fields import Several, get_own_annotations
 from grail.contract.execution import syntax
 from grail.contract.execution.debug.printed_errors import blame_print

@@ -14,9 +14,10 @@ from typing import NamedTuple
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.layout import Layout
 from grail.contract.app_class.parameters import parameters
-from grail.contract.app_class.utxo_classes import actions_of, place
+from grail.contract.app_class.utxo_classes import actions_of
 from grail.contract.checks import limits, size_bounds
 from grail.contract.datatypes.declarations.list_parameters import ListType
+from grail.contract.datatypes.declarations.methods import place
 from grail.contract.datatypes.maps.journal import MapShape
 from grail.contract.datatypes.maps.recorder import build_journal
 from grail.contract.execution import branches

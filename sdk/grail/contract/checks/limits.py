@@ -16,11 +16,11 @@ from grail.contract.app_class.utxo_classes import (
     defaults_of,
     fields_of,
     get_stored_types,
-    place,
     several_of,
 )
 from grail.contract.circuits.action_spec import ActionSpec
 from grail.contract.datatypes.bytes32.halves import list_high_field_names
+from grail.contract.datatypes.declarations.methods import place
 from grail.contract.execution.traced.call import TracedCall
 from grail.contract.execution.traced.other_apps import CompiledClass
 from grail.contract.language.over_limit import OverLimit

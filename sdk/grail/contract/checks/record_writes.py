@@ -12,6 +12,7 @@ from grail.contract.app_class.layout import Layout
 from grail.contract.language.doubts import Doubt
 from grail.contract.reflection import source
 from grail.contract.reflection.instructions import summarize_bytecode
+from grail.contract.reflection.source_match import FunctionNode
 
 _CONSTRUCTORS = frozenset({"__new__", "__init__", "__post_init__", "__setattr__"})
 _BYPASSES = frozenset({"__setattr__", "__dict__"})
@@ -86,7 +87,7 @@ def _collect_assignments(tree: ast.AST) -> dict[str, ast.expr]:
 
 
 def _find_writes(
-    function: FunctionType, tree: source.FunctionNode, records: list[type]
+    function: FunctionType, tree: FunctionNode, records: list[type]
 ) -> Iterator[ast.expr]:
     """Yield the writes of one function, except those to an object that cannot be stored yet."""
     assignments = _collect_assignments(tree)

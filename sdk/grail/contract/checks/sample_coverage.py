@@ -10,7 +10,9 @@ from typing import NamedTuple
 
 from grail.contract.checks.draws import ComparisonHint
 from grail.contract.checks.sample_runs import REJECTED, CircuitRun
-from grail.contract.compiled.description import Claim, ExecutionPath, Method, Outcome, Terms
+from grail.contract.compiled.claims import Claim, Terms
+from grail.contract.compiled.description import Method
+from grail.contract.compiled.execution_paths import ExecutionPath, Outcome
 from grail.contract.execution.merging.flow import Log
 from grail.contract.language.running import BRANCH_MESSAGE
 from grail.errors import RefusalKind

@@ -13,7 +13,8 @@ from grail.contract.app_class.other_apps.links import Child, Invoke, Request, Us
 from grail.contract.app_class.utxo_classes import CARRIER, find_app_field_for_coin, get_own_tokens
 from grail.contract.checks.draws import ComparisonHint, NoSample
 from grail.contract.checks.samples import MockAppResolver, Route, Sample, SampledApp
-from grail.contract.compiled.description import ExecutionPath, FactKey, Method, Outcome
+from grail.contract.compiled.description import Method
+from grail.contract.compiled.execution_paths import ExecutionPath, FactKey, Outcome
 from grail.contract.datatypes.abi.results import Results, iter_leaves, parse_result_type
 from grail.contract.datatypes.abi.scalars import I64
 from grail.contract.datatypes.bytes32.halves import split_field_values, strip_piece_suffix

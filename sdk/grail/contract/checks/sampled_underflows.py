@@ -21,7 +21,8 @@ from grail.contract.checks.draws import Genes
 from grail.contract.checks.sample_runs import REJECTED, PythonRun, run_as_python
 from grail.contract.checks.samples import Sample, SampledApp, SampleGenerator
 from grail.contract.checks.source_index import walk_source
-from grail.contract.compiled.description import ExecutionPath, Method
+from grail.contract.compiled.description import Method
+from grail.contract.compiled.execution_paths import ExecutionPath
 from grail.contract.datatypes.signed.parameter import MessageType
 from grail.contract.datatypes.values import Number, Wide
 from grail.contract.execution.app_cache import SourceLine

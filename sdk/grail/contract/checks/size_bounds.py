@@ -11,11 +11,12 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import cache
 from typing import NamedTuple
 
-from grail.contract.app_class.utxo_classes import MainUtxo, place
+from grail.contract.app_class.utxo_classes import MainUtxo
 from grail.contract.checks.size_limits import SHOWN_LINES
 from grail.contract.circuits import compact
 from grail.contract.compiled import compression
-from grail.contract.compiled.description import FailingPath
+from grail.contract.compiled.execution_paths import FailingPath
+from grail.contract.datatypes.declarations.methods import place
 from grail.contract.datatypes.maps.journal import ARITY
 from grail.contract.execution.branches import TracedPaths
 from grail.errors import TooLarge

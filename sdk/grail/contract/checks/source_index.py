@@ -17,6 +17,7 @@ from grail.contract.datatypes.declarations.app_code import AppCode
 from grail.contract.datatypes.declarations.type_hints import resolve_type_hints
 from grail.contract.datatypes.list_fields import get_own_annotations
 from grail.contract.reflection import source
+from grail.contract.reflection.source_match import FunctionNode
 
 UNKNOWN = object()
 
@@ -107,7 +108,7 @@ class SourceIndex:
         """Return whether a node names a value that other code passes to a helper or a closure."""
         if not isinstance(node, ast.Name):
             return False
-        owners = [each for each in walk_source(function) if isinstance(each, source.FunctionNode)]
+        owners = [each for each in walk_source(function) if isinstance(each, FunctionNode)]
         helpers = owners[1:] if self.is_entry_point(function) else owners
         parts = (part for helper in helpers for part in ast.walk(helper.args))
         aliased = _iter_assigned_values(function, node.id) if depth < MAX_DEPTH else ()

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from types import FunctionType
 from typing import Any, cast
 
-from grail.contract.app_class.utxo_classes import fields_of, is_action
+from grail.contract.app_class.utxo_classes import fields_of
 from grail.contract.checks.earlier_checks import (
     EarlierChecks,
     get_required_condition,
@@ -30,6 +30,7 @@ from grail.contract.checks.unsigned_differences import (
     get_subtraction_lines,
 )
 from grail.contract.datatypes.declarations.app_code import AppCode
+from grail.contract.datatypes.declarations.methods import is_action
 from grail.contract.datatypes.values import Number, Wide
 from grail.contract.language.doubts import Doubt
 from grail.contract.reflection import source

@@ -23,8 +23,7 @@ from pathlib import Path
 from grail import codec, native
 from grail.contract.circuits.circuit_bytes import CircuitBytes, TracedBytes
 from grail.contract.circuits.key_cache import Cache
-from grail.contract.circuits.keys.key_file import DEVNET_SETUP as DEVNET_SETUP  # noqa: PLC0414 -- exports it
-from grail.contract.circuits.keys.key_file import KeyFile, ZkeyProver, make_seed_setup
+from grail.contract.circuits.keys.key_file import DEVNET_SETUP, KeyFile, ZkeyProver, make_seed_setup
 from grail.contract.circuits.simulator import SharingSimulator
 from grail.contract.circuits.zkapp import TracedAction, ZkApp, program_inputs, trace
 from grail.crypto.schnorr import tagged_hash

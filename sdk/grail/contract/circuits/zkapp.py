@@ -24,7 +24,7 @@ from dataclasses import dataclass, replace
 from typing import Any, ClassVar, cast
 
 from grail import codec
-from grail.contract.circuits.action_spec import ActionSpec, FieldType, Kind
+from grail.contract.circuits.action_spec import ActionSpec, Kind
 from grail.contract.circuits.view import Transaction, fact_labels
 from grail.errors import InvalidInput
 from grail.protocol.charms import fact_list
@@ -35,8 +35,6 @@ from grail.zk.gadgets.poseidon import poseidon
 from grail.zk.r1cs import MODULUS, ONE
 
 __all__ = [
-    "ActionSpec",
-    "FieldType",
     "Kind",
     "TracedAction",
     "Transaction",

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from grail.contract.app_class.swaps import EXCHANGE_FIELD
-from grail.contract.compiled.description import Description, ExecutionPath
+from grail.contract.compiled.description import Description
+from grail.contract.compiled.execution_paths import ExecutionPath
 from grail.contract.datatypes.abi.scalars import TOKEN
 
 

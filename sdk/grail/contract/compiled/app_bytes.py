@@ -26,22 +26,20 @@ from grail.contract.circuits.circuit_bytes import (
 from grail.contract.circuits.compiler import CompiledApp, CompiledCircuit, KnownFiles
 from grail.contract.circuits.keys.key_file import get_key_file
 from grail.contract.compiled import compression
+from grail.contract.compiled.claims import Claim
 from grail.contract.compiled.compression import SizedBytes
-from grail.contract.compiled.description import (
-    Claim,
+from grail.contract.compiled.description import CoinClass, Description, Method
+from grail.contract.compiled.description_checks import well_formed
+from grail.contract.compiled.description_checks.sales import attach_trades, infer_trades
+from grail.contract.compiled.execution_paths import (
     CoinAfter,
-    CoinClass,
-    Description,
     ExecutionPath,
     FailingPath,
     Input,
-    Method,
     PaymentOut,
     Payout,
     TokenOf,
 )
-from grail.contract.compiled.description_checks import well_formed
-from grail.contract.compiled.description_checks.sales import attach_trades, infer_trades
 from grail.contract.datatypes.abi.parsing import parse_parameter_type
 from grail.contract.datatypes.abi.results import (
     MAX_RESULTS,

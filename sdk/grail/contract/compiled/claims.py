@@ -6,7 +6,7 @@ import math
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 
-from grail.contract.datatypes.values import DIVISION, division_fault
+from grail.contract.language.division import DIVISION, division_fault
 from grail.contract.language.failed_operation import (
     BELOW_ZERO,
     MINUS,

@@ -19,26 +19,20 @@ from typing import Any
 from grail.contract.app_class.any_token.amounts import Amounts
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.circuits.compiler import CompiledApp
-from grail.contract.compiled.claims import HASHES, OPPOSITE, Claim, Terms, Unit
+from grail.contract.compiled.claims import Claim
 from grail.contract.compiled.execution_paths import (
-    CoinAfter,
     ExecutionPath,
     FactKey,
     FailingPath,
-    Input,
     OtherAppResolver,
     Outcome,
-    PaymentOut,
-    Payout,
     TokenOf,
-    Units,
 )
 from grail.contract.datatypes.abi import parsing
 from grail.contract.datatypes.abi.author_classes import NO_CLASSES, AuthorClasses
-from grail.contract.datatypes.abi.composites import GuardedCoinsType
+from grail.contract.datatypes.abi.composites import NOTE_PART, GuardedCoinsType
 from grail.contract.datatypes.abi.scalars import Internal
 from grail.contract.datatypes.abi.types import AbiType, Scalar
-from grail.contract.datatypes.maps.hashes import NOTE_PART
 from grail.contract.datatypes.maps.journal import Journal, MapShape
 from grail.contract.datatypes.maps.tree import Tree
 from grail.contract.datatypes.own_tokens import identity
@@ -54,28 +48,6 @@ from grail.zk.location import unsatisfied
 from grail.zk.refusal_kinds import insert_field_name
 
 # Importers find every part of a description here.
-__all__ = [
-    "HASHES",
-    "OPPOSITE",
-    "SATS",
-    "Claim",
-    "CoinAfter",
-    "CoinClass",
-    "Description",
-    "ExecutionPath",
-    "FactKey",
-    "FailingPath",
-    "Input",
-    "Method",
-    "OtherAppResolver",
-    "Outcome",
-    "PaymentOut",
-    "Payout",
-    "Terms",
-    "TokenOf",
-    "Unit",
-    "Units",
-]
 
 SATS = "sats"
 

@@ -7,10 +7,9 @@ from typing import NamedTuple
 
 from grail.contract.compiled.description import Description, Method
 from grail.contract.compiled.execution_paths import Outcome
-from grail.contract.datatypes.abi.composites import ListOf
+from grail.contract.datatypes.abi.composites import NOTE_PART, ListOf
 from grail.contract.datatypes.abi.scalars import BYTES32, HASH
 from grail.contract.datatypes.abi.types import AbiType
-from grail.contract.datatypes.maps.hashes import NOTE_PART
 from grail.protocol.charms.fact_list import Name
 
 

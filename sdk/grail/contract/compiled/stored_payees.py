@@ -11,15 +11,9 @@ from typing import NamedTuple
 
 from grail.contract.app_class.utxo_classes import CARRIER
 from grail.contract.circuits.sliced_bytes import read_program
-from grail.contract.compiled.description import (
-    SATS,
-    CoinAfter,
-    Description,
-    ExecutionPath,
-    Input,
-    PaymentOut,
-    Terms,
-)
+from grail.contract.compiled.claims import Terms
+from grail.contract.compiled.description import SATS, Description
+from grail.contract.compiled.execution_paths import CoinAfter, ExecutionPath, Input, PaymentOut
 from grail.contract.datatypes.abi.defined import count_words
 from grail.contract.datatypes.abi.scalars import OWNER
 from grail.contract.datatypes.abi.types import Scalar

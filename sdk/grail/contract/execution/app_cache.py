@@ -38,7 +38,8 @@ from grail.contract.circuits.compiler import (
 from grail.contract.circuits.key_cache import Cache
 from grail.contract.circuits.zkapp import TracedAction
 from grail.contract.compiled import app_bytes, compression
-from grail.contract.compiled.description import Description, ExecutionPath
+from grail.contract.compiled.description import Description
+from grail.contract.compiled.execution_paths import ExecutionPath
 from grail.contract.datatypes.maps.journal import Journal
 from grail.contract.language.doubts import Doubt, Flaw
 from grail.errors import DecodeError, GrailError, InvalidInput, TooLarge

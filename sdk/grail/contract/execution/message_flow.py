@@ -12,8 +12,9 @@ import inspect
 from collections.abc import Collection, Iterator
 from types import FunctionType
 
-from grail.contract.app_class.utxo_classes import is_action, is_view_method
+from grail.contract.app_class.utxo_classes import is_view_method
 from grail.contract.datatypes.declarations.app_code import AppCode
+from grail.contract.datatypes.declarations.methods import is_action
 from grail.contract.execution.debug.printed_effects import EffectFinder, has_alias
 from grail.contract.reflection import source
 

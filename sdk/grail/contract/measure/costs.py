@@ -11,7 +11,7 @@ from typing import Any
 
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.other_apps.links import Child, Invoke
-from grail.contract.compiled.description import ExecutionPath
+from grail.contract.compiled.execution_paths import ExecutionPath
 from grail.contract.measure.other_apps import iter_callee_proofs, iter_used_apps
 from grail.contract.measure.proof_time import measure_proof_seconds
 from grail.contract.measure.sizes import SIZE_ASSUMPTIONS, TxSizeEstimator

@@ -18,7 +18,9 @@ from pathlib import Path
 from typing import Literal, NamedTuple
 
 from grail.contract.app_class.call import DEPLOY, STATE
-from grail.contract.compiled.description import Claim, ExecutionPath, FailingPath, Method
+from grail.contract.compiled.claims import Claim
+from grail.contract.compiled.description import Method
+from grail.contract.compiled.execution_paths import ExecutionPath, FailingPath
 from grail.contract.execution.merging.guards import Guard
 from grail.contract.measure.recording import (
     AppFingerprint,

@@ -8,7 +8,8 @@ from typing import Any, NamedTuple
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.interfaces.signatures import find_child_classes
 from grail.contract.app_class.utxo_classes import get_app_fields
-from grail.contract.compiled.description import Description, ExecutionPath, FailingPath
+from grail.contract.compiled.description import Description
+from grail.contract.compiled.execution_paths import ExecutionPath, FailingPath
 from grail.contract.execution.traced.call import TracedCall
 from grail.contract.execution.traced.settling import compute_sender_amount
 from grail.contract.measure.recording import CallOutcome, fingerprint_app, format_class_origin

@@ -10,7 +10,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 
-from grail.contract.compiled.description import Description, Method, Outcome
+from grail.contract.compiled.description import Description, Method
+from grail.contract.compiled.execution_paths import Outcome
 from grail.contract.language.running import BRANCH_MESSAGE
 from grail.errors import Unsatisfied
 

@@ -12,7 +12,8 @@ from typing import Any
 from grail.contract.app_class.escrow import Escrow
 from grail.contract.app_class.layout import Layout
 from grail.contract.app_class.utxo_classes import MainUtxo, TokenRef, units_of
-from grail.contract.compiled.description import OPPOSITE, Description
+from grail.contract.compiled.claims import OPPOSITE
+from grail.contract.compiled.description import Description
 from grail.contract.datatypes.values import Condition, Number
 from grail.contract.execution import branches
 from grail.contract.execution.merging.guards import Guard
@@ -21,6 +22,7 @@ from grail.contract.language.formula_text import simplify_formula
 from grail.contract.language.running import current_flow
 from grail.contract.pipeline.pooled_compiler import compile_dependencies, get_last_attempt_methods
 from grail.contract.reflection import source
+from grail.contract.reflection.instructions import iter_code_objects
 from grail.zk import location
 
 SourceLine = tuple[str, int]
@@ -79,8 +81,7 @@ class Trace(TracedCall):
             return True
         rewrites = self.plan.codes.values() if self.plan and code.co_filename in self._files else ()
         return any(
-            new and old in self._codes and code in source.iter_code_objects(new)
-            for old, new in rewrites
+            new and old in self._codes and code in iter_code_objects(new) for old, new in rewrites
         )
 
     def require(self, condition: bool, message: str = "does not hold") -> None:
@@ -128,7 +129,7 @@ class PathTracer:
         self._codes: set[CodeType] = set()
         self._statements: dict[SourceLine, SourceLine] = {}
         for function in self._layout.code.functions:
-            self._codes.update(source.iter_code_objects(function.__code__))
+            self._codes.update(iter_code_objects(function.__code__))
             file = function.__code__.co_filename
             for node in ast.walk(source.parse_function(function) or ast.Module([], [])):
                 if isinstance(node, ast.stmt):  # an inner statement comes after its outer one

@@ -27,7 +27,8 @@ from grail.contract.app_class.utxo_classes import (
 )
 from grail.contract.circuits.compiler import CompiledApp
 from grail.contract.circuits.keys.key_file import make_seed_setup
-from grail.contract.compiled.description import Description, ExecutionPath, FailingPath
+from grail.contract.compiled.description import Description
+from grail.contract.compiled.execution_paths import ExecutionPath, FailingPath
 from grail.contract.execution import class_strategies
 from grail.contract.execution.plain.outline import describe_without_circuits
 from grail.contract.execution.traced.interfaces import OpenApps

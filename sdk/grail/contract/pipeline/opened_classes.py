@@ -33,8 +33,9 @@ from grail.contract.circuits.compiler import PACKAGE
 from grail.contract.circuits.zkapp import TracedAction
 from grail.contract.compiled.app_bytes import list_execution_paths
 from grail.contract.compiled.cache_entry import CacheEntry
-from grail.contract.compiled.description import Description, ExecutionPath, FailingPath
+from grail.contract.compiled.description import Description
 from grail.contract.compiled.description_checks.sales import attach_trades, find_declared_trades
+from grail.contract.compiled.execution_paths import ExecutionPath, FailingPath
 from grail.contract.datatypes.own_tokens import identity
 from grail.contract.execution import app_cache, branches
 from grail.contract.execution.plain.outline import describe_without_circuits

@@ -12,11 +12,13 @@ from msgspec import Meta, Struct
 
 from grail.client.app_coins import CoinView
 from grail.client.async_app import AsyncDeployedApp
+from grail.client.chain.apps.deployed_list import format_app_name
 from grail.client.chain.exchanges.markets import list_markets
 from grail.client.chain.find_app import find_app
 from grail.client.chain.history_reader import history
 from grail.client.maps.views import MapView, shown_key
 from grail.client.results.app_history import AppEvent
+from grail.client.results.app_table import format_app_id
 from grail.contract.app_class.call import DEPLOY, STATE
 from grail.errors import InvalidInput
 from grail.page.api import formatting
@@ -31,8 +33,6 @@ from grail.page.api.values import (
     RequireUnits,
     Value,
     WalletName,
-    format_app_id,
-    format_app_name,
     open_local_wallet,
     reject_bare_numbers,
     resolve_contract,

@@ -9,9 +9,10 @@ from dataclasses import replace
 from typing import Any
 
 from grail.calls.user_warnings import redirect_warnings
+from grail.client.chain.apps.deployed_list import format_app_name
 from grail.page.api.outcomes import is_interrupted, record_failure
 from grail.page.api.pending import Cancellation
-from grail.page.api.values import Receipt, format_app_name, resolve_contract
+from grail.page.api.values import Receipt, resolve_contract
 from grail.payments.prepared_call import SignatureNeeded
 from grail.web.api import ApiCall, Endpoint, Stream
 from grail.web.hints import name_web_controls, omit_api_notes

@@ -15,6 +15,7 @@ from typing import Annotated
 from msgspec import Meta, Struct
 
 from grail.client.async_app import AsyncDeployedApp
+from grail.client.chain.apps.deployed_list import format_app_name
 from grail.client.chain.find_app import find_app
 from grail.client.chain.max_amount.whole_balance import QUOTE_INTENT, WholeBalance
 from grail.client.chain.orders.async_desk import AsyncOrderDesk
@@ -40,7 +41,6 @@ from grail.page.api.values import (
     Slippage,
     TokenName,
     WalletName,
-    format_app_name,
     open_local_wallet,
     open_payer,
     parse_amount_field,

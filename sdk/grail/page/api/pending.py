@@ -25,7 +25,7 @@ from grail.page.api.values import (
 from grail.payments import pending_actions
 from grail.payments.balance_change import SATS, BalanceChange, Drafted
 from grail.payments.flow import NOBODY, flow_of
-from grail.payments.hints import CANCELLATION, PEG_IN
+from grail.payments.hints import PEG_IN
 from grail.payments.multipart.progress import CallProgress, find_progress
 from grail.payments.multipart.records import MultipartRecord
 from grail.payments.pending_calls import (
@@ -36,7 +36,7 @@ from grail.payments.pending_calls import (
     list_pending_calls,
 )
 from grail.payments.receipt import Receipt as SdkReceipt
-from grail.payments.records import Outgoing
+from grail.payments.records import CANCELLATION, Outgoing
 from grail.payments.session import Session
 from grail.payments.signing import OUTDATED
 from grail.types import OutPoint, Txid

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from grail.client.chain.apps.deployed_list import format_app_name
 from grail.page.api.effects import read_action_effects
-from grail.page.api.values import Event, format_app_name, to_api_events
+from grail.page.api.values import Event, to_api_events
 from grail.payments.flow import flow_of
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract

@@ -12,12 +12,12 @@ from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.prices.feeds import TEACHER
 from grail.client.metrics.values import MetricValue
 from grail.client.prices.declarations import Pair, find_declared_price
+from grail.client.results.app_table import format_app_id
 from grail.display import Html, tag
 from grail.display.key_figures import abbreviate_id
 from grail.errors import GrailError
 from grail.page.api.apps import App, Method
 from grail.page.api.metrics import list_price_values
-from grail.page.api.values import format_app_id
 from grail.page.forms import render_form, render_hidden_field
 from grail.page.metrics.cards import render_problems, render_value
 from grail.page.public.session import is_visitor

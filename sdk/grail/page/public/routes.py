@@ -16,11 +16,12 @@ from grail.page.api.wallets import reword_for_payee
 from grail.page.public.faucet import Faucet
 from grail.page.public.limits import ANONYMOUS, Slots
 from grail.page.public.play_wallets import PlaySession
-from grail.page.public.session import ONLY_AUTHOR_MINES, WALLET_NAME
+from grail.page.public.session import WALLET_NAME
 from grail.page.public.waiting import Waits
 from grail.payments.hints import WAIT_FOR_BLOCK_HINT
 from grail.payments.session import Session
 from grail.web.api import ApiCall, Endpoint, RateLimit
+from grail.web.error_texts import ONLY_AUTHOR_MINES
 
 _READING = {
     "network",

@@ -14,7 +14,6 @@ from grail.storage.store import Store
 from grail.types import XOnlyKey
 from grail.wallet.names import Labels
 from grail.wallet.payee import Payee, scripts
-from grail.web.error_texts import ONLY_AUTHOR_MINES as ONLY_AUTHOR_MINES  # noqa: PLC0414
 
 WALLET_NAME = "my-wallet"
 """The name of the only wallet in a visitor's session. Everybody else appears as an address."""

@@ -14,7 +14,7 @@ import anyio
 from grail.errors import Unavailable
 from grail.node.node import Node
 from grail.page.public import limits
-from grail.page.public.session import ONLY_AUTHOR_MINES
+from grail.web.error_texts import ONLY_AUTHOR_MINES
 
 POLL_SECONDS = 0.5
 

@@ -11,16 +11,13 @@ from grail.client.arguments.app_arguments import ArgumentReader, Arguments, Coin
 from grail.client.arguments.list_arguments import expand_signed_groups
 from grail.client.prices.feed import CalleeFeeds, PriceFeed
 from grail.contract.app_class.escrow import escrows_of
-from grail.contract.app_class.utxo_classes import (
-    FIELD_CLASSES,
-    coins_in,
-    coins_of,
-    find_app_field_for_coin,
-)
+from grail.contract.app_class.utxo_classes import coins_in, coins_of, find_app_field_for_coin
 from grail.contract.datatypes.abi import scalars
+from grail.contract.datatypes.abi.composites import NOTE_PART
 from grail.contract.datatypes.abi.types import AbiType, prefix_errors
 from grail.contract.datatypes.declarations.list_parameters import ListType
-from grail.contract.datatypes.maps.hashes import NOTE_PART, Note
+from grail.contract.datatypes.field_classes import FIELD_CLASSES
+from grail.contract.datatypes.maps.hashes import Note
 from grail.contract.datatypes.signed.parameter import MessageType
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import App, Contract

@@ -7,7 +7,6 @@ from contextvars import copy_context
 from typing import Any
 
 from grail.calls import block_hooks
-from grail.client.max_amount.request import MAX
 from grail.contract.datatypes.abi.message_shape import SIGNATURE_INPUTS
 from grail.payments.operation import (
     check_has_idempotency_key,
@@ -21,6 +20,7 @@ from grail.simulation.engine.changes import DEFERRED_COMMITS, DeferredCommit, co
 from grail.simulation.engine.private_calls import wrap_private_values
 from grail.simulation.engine.rows import find_first_entries
 from grail.simulation.engine.world import Deployed, World
+from grail.user_input.quantities import MAX
 
 
 def make_call_identity(

@@ -10,8 +10,8 @@ from grail.client.arguments.private_arguments import is_private_input
 from grail.client.maps.secret_trials import vary_secrets
 from grail.contract.compiled.description import Method
 from grail.contract.compiled.private_calls import CallerPrivacy, classify_call
-from grail.contract.datatypes.abi.composites import Items, ListOf, NoteType
-from grail.contract.datatypes.maps.hashes import NOTE_PART, Note
+from grail.contract.datatypes.abi.composites import NOTE_PART, Items, ListOf, NoteType
+from grail.contract.datatypes.maps.hashes import Note
 from grail.contract.execution.plain.call import PlainCall
 from grail.contract.execution.plain.maps import get_map_reads, get_map_writes
 from grail.errors import InvalidInput

@@ -18,7 +18,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from grail.contract.app_class.call import DEPLOY
-from grail.contract.execution.plain.maps import Content
+from grail.contract.execution.plain.stored import Content
 from grail.simulation.engine.log import Row
 
 HEIGHT, ACTION, SENDER, JOURNAL, FIRST_FIELD = range(5)

@@ -19,7 +19,7 @@ from hashlib import sha256
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, Self
 
 from grail.bitcoin import addresses
-from grail.client.apps.amount_declarations import Declarations, read_declarations
+from grail.client.apps.amount_declarations import read_declarations
 from grail.client.guards.old_handles import DeployedClass
 from grail.client.metrics.program import MetricProgram
 from grail.contract.datatypes.abi.scalars import OWNER, TOKEN, get_scalar
@@ -53,6 +53,7 @@ from grail.user_input.amount_parser import convert_amount
 from grail.user_input.quantities import advice, whole
 from grail.wallet import coins
 from grail.wallet.account import Account
+from grail.wallet.amount_formatter import Declarations
 from grail.wallet.names import Labels
 from grail.wallet.oracle_cache import OracleCache
 from grail.wallet.payee import LONGEST_NAME, format_ethereum_hint, parse_address

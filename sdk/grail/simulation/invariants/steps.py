@@ -10,12 +10,7 @@ from typing import Any, cast
 
 from grail.contract.app_class.escrow import escrows_of
 from grail.contract.app_class.secret import Secret
-from grail.contract.app_class.utxo_classes import (
-    FIELD_CLASSES,
-    Guarded,
-    coins_of,
-    find_app_field_for_coin,
-)
+from grail.contract.app_class.utxo_classes import Guarded, coins_of, find_app_field_for_coin
 from grail.contract.audit.invariant import Step
 from grail.contract.audit.messages import MessageArgument
 from grail.contract.audit.named_values import UNTRUSTED_KEY
@@ -30,8 +25,10 @@ from grail.contract.audit.steps import (
 )
 from grail.contract.audit.vacuity.deploys import ExecutedDeploy
 from grail.contract.audit.views import LeftView, View
+from grail.contract.datatypes.abi.composites import NOTE_PART
 from grail.contract.datatypes.declarations.list_parameters import ListType
-from grail.contract.datatypes.maps.hashes import NOTE_PART, Note
+from grail.contract.datatypes.field_classes import FIELD_CLASSES
+from grail.contract.datatypes.maps.hashes import Note
 from grail.contract.datatypes.signed.parameter import MessageType
 from grail.contract.datatypes.values import Owner
 from grail.contract.execution.plain.brought import PlainPrice

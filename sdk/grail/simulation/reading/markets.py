@@ -33,8 +33,8 @@ from grail.contract.compiled.description_checks.sales import OWN_TOKEN, Sale, ha
 from grail.contract.datatypes.own_tokens.fields import list_own_token_fields
 from grail.contract.execution.plain.app import NO_SENDER
 from grail.contract.execution.plain.around import remove_collected_payments
-from grail.contract.execution.plain.maps import Content, get_map_writes
-from grail.contract.execution.plain.stored import Stored
+from grail.contract.execution.plain.maps import get_map_writes
+from grail.contract.execution.plain.stored import Content, Stored
 from grail.draft.app_call import NO_COIN
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import Contract

@@ -21,8 +21,8 @@ from grail.contract.datatypes.declarations.stored_names import get_stored_type_n
 from grail.contract.datatypes.maps.journal import Column, EventShape, MapShape, Numbers
 from grail.contract.execution.plain.call import PlainCall
 from grail.contract.execution.plain.coins import Coin
-from grail.contract.execution.plain.maps import Content
 from grail.contract.execution.plain.refusal import Refusal
+from grail.contract.execution.plain.stored import Content
 from grail.simulation.engine.adapters import read_adapted_exchange
 from grail.simulation.engine.arguments import SimulatedReader
 from grail.simulation.engine.other_apps import build_call_context, find_state_by_token

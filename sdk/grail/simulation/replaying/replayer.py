@@ -18,7 +18,7 @@ from grail.connection.minting import deliver_zkbtc
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.escrow import escrows_of
 from grail.contract.app_class.secret import Secret
-from grail.contract.app_class.utxo_classes import CARRIER, FIELD_CLASSES, SATS, coins_of
+from grail.contract.app_class.utxo_classes import CARRIER, SATS, coins_of
 from grail.contract.datatypes.abi.defined import Compound
 from grail.contract.datatypes.abi.scalars import (
     APP,
@@ -33,6 +33,7 @@ from grail.contract.datatypes.abi.scalars import (
 )
 from grail.contract.datatypes.declarations.list_parameters import ListType
 from grail.contract.datatypes.declarations.stored_names import get_stored_type_name
+from grail.contract.datatypes.field_classes import FIELD_CLASSES
 from grail.contract.datatypes.maps.hashes import Note
 from grail.contract.datatypes.maps.journal import Column
 from grail.contract.datatypes.own_tokens.fields import list_own_token_fields

@@ -8,7 +8,8 @@ import pytest
 from generators.app_facts import after, altered, as_a_cheat, before, holds
 
 from grail.apps.lending.bank import ONE, Bank
-from grail.contract.compiled.description import Description, ExecutionPath
+from grail.contract.compiled.description import Description
+from grail.contract.compiled.execution_paths import ExecutionPath
 from grail.contract.execution.price import MedianPrice, Oracle, OracleGroup
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import Unsatisfied

@@ -11,7 +11,7 @@ from generators.order_facts import facts_of, prove, transaction
 from grail.apps.pool.rules import LOCKED, Pool
 from grail.auditing.search import Search
 from grail.contract.app_class.call import Call
-from grail.contract.compiled.description import Outcome
+from grail.contract.compiled.execution_paths import Outcome
 from grail.contract.datatypes.values import U64, mul_div
 from grail.contract.pooled_app import action
 from grail.errors import Unsatisfied

@@ -9,7 +9,7 @@ import grail
 from grail import U64, PooledApp, Set, Token, action
 from grail.client.chain.exchanges import markets
 from grail.client.exchanges import budget, paths
-from grail.contract.compiled.description import ExecutionPath
+from grail.contract.compiled.execution_paths import ExecutionPath
 from grail.contract.datatypes.maps.tree import Tree
 from grail.errors import InvalidInput
 

@@ -21,7 +21,8 @@ from grail.client.keys import folder as key_folder
 from grail.contract import shipped_cache
 from grail.contract.circuits.ceremony import folder
 from grail.contract.circuits.compiler import Files
-from grail.contract.circuits.keys.zkeys import get_zkey_hashes, with_bundle_keys, with_zkeys
+from grail.contract.circuits.keys.key_file import get_zkey_hashes
+from grail.contract.circuits.keys.zkeys import with_bundle_keys, with_zkeys
 from grail.contract.pipeline import pooled_compiler
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import (

@@ -8,7 +8,7 @@ from sample_apps.map_apps import elsewhere
 import grail
 from grail import U64, Hash, Map, Owner, PooledApp, action
 from grail.contract.datatypes.abi.types import Scalar
-from grail.contract.datatypes.values import text_number
+from grail.contract.language.texts import text_number
 from grail.errors import Unavailable
 from grail.payments.known_apps import KnownApps
 from grail.protocol.charms.app import script_fe

@@ -15,6 +15,7 @@ import pytest
 import grail
 from grail import PooledApp
 from grail.contract.execution import syntax
+from grail.contract.execution.function_syntax import SUPPORTED_SYNTAX
 from grail.errors import InvalidInput
 
 DOCS = Path(__file__).parents[4] / "docs/how-to/write-an-app.md"
@@ -134,4 +135,4 @@ def test_without_a_source_the_code_itself_is_looked_at() -> None:
 
 def test_the_docs_print_the_list() -> None:
     text = DOCS.read_text()
-    assert [form for form in syntax.SUPPORTED_SYNTAX if f"- {form}\n" not in text] == []
+    assert [form for form in SUPPORTED_SYNTAX if f"- {form}\n" not in text] == []

@@ -14,7 +14,8 @@ from grail.apps.pool.rules import Pool
 from grail.contract.app_class.layout import Layout
 from grail.contract.compiled import app_bytes, compression
 from grail.contract.compiled.description_checks.sales import resolve_first_pair
-from grail.contract.pipeline.pooled_compiler import describe, describe_without_circuits
+from grail.contract.execution.plain.outline import describe_without_circuits
+from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import DecodeError, InvalidInput
 
 

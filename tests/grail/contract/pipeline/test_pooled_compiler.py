@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from grail.contract.app_class.call import Call
-from grail.contract.compiled.description import Outcome
+from grail.contract.compiled.execution_paths import Outcome
 from grail.contract.datatypes.values import U64, Token, ceil_div, where
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.contract.pooled_app import CARRIER, PooledApp, action

@@ -10,7 +10,7 @@ from browsers.tabs import expect, quote_swap
 from scenarios.public_world import FAUCET_SATS, deploy_apps
 
 import grail
-from grail.page.public.session import ONLY_AUTHOR_MINES
+from grail.web.error_texts import ONLY_AUTHOR_MINES
 
 pytestmark = pytest.mark.ext
 

@@ -23,12 +23,13 @@ from grail.page.public import limits
 from grail.page.public.faucet import Faucet
 from grail.page.public.play_wallets import derive_play_account
 from grail.page.public.server import PublicPage
-from grail.page.public.session import ONLY_AUTHOR_MINES, VisitorSession
+from grail.page.public.session import VisitorSession
 from grail.page.public.waiting import TurnQueue, Wait
 from grail.payments import steps
 from grail.payments.session import Session
 from grail.storage.store import WALLETS
 from grail.wallet import seed_words
+from grail.web.error_texts import ONLY_AUTHOR_MINES
 
 SWAP = {"give": "USD", "pools": ["POOL"], "amount": "100 USD"}
 BORROW = {"arguments": {"collateral": "1 GOLD", "amount": "800 USD"}}

@@ -13,7 +13,8 @@ from grail.client.chain.apps.payee_checks import iter_payments
 from grail.client.guards.late_payments import Arrival, iter_late_payment_risks
 from grail.client.guards.leaf_values import read_state_fields
 from grail.contract.app_class.other_apps.links import Invoke
-from grail.contract.compiled.description import Description, ExecutionPath
+from grail.contract.compiled.description import Description
+from grail.contract.compiled.execution_paths import ExecutionPath
 from grail.display import amount
 from grail.display.amounts import SATS_DENOMINATION
 from grail.draft.app_call import NO_COIN, AppOnChain, Called, Planned

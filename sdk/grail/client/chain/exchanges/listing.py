@@ -11,7 +11,8 @@ import anyio
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.apps import related_apps
 from grail.client.chain.apps.local_trust import is_trusted
-from grail.contract.compiled.description import Description, ExecutionPath
+from grail.contract.compiled.description import Description
+from grail.contract.compiled.execution_paths import ExecutionPath
 from grail.draft.app_call import AppOnChain
 from grail.errors import GrailError
 from grail.payments.keys.acceptance import accepts_single_party, check_app_keys, hides_public_seed

@@ -17,7 +17,7 @@ from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.apps.local_trust import has_declared_trades, is_trusted
 from grail.client.chain.apps.lookalikes import find_own_token_problems
 from grail.client.chain.exchanges.known_classes import attach_known_class
-from grail.client.chain.exchanges.listing import list_exchanges as list_exchanges  # noqa: PLC0414 -- exports it
+from grail.client.chain.exchanges.listing import list_exchanges
 from grail.client.chain.find_app import find_app
 from grail.client.chain.metrics.chain_state import find_program
 from grail.client.chain.prices.feeds import PricesAtHeight
@@ -37,8 +37,9 @@ from grail.client.prices.feed import PriceFeed
 from grail.client.prices.records import StandingPrice
 from grail.client.prices.trades import NO_TRADE_PRICES, TradePrices, takes_prices
 from grail.contract.circuits.work import OverBudget
-from grail.contract.compiled.description import ExecutionPath, Method, Outcome
+from grail.contract.compiled.description import Method
 from grail.contract.compiled.description_checks.sales import OWN_TOKEN, Sale
+from grail.contract.compiled.execution_paths import ExecutionPath, Outcome
 from grail.contract.datatypes.maps.tree import Tree
 from grail.contract.datatypes.own_tokens.fields import list_own_token_fields
 from grail.contract.execution.debug.chain_context import read_call_context, read_main_utxo

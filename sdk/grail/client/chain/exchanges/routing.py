@@ -14,11 +14,11 @@ from grail.client.arguments.call_options import SendOptions
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.exchanges.dry_runs import DryRuns
 from grail.client.chain.exchanges.known_classes import attach_known_class
+from grail.client.chain.exchanges.listing import list_exchanges
 from grail.client.chain.exchanges.markets import (
     build_current_market,
     build_swap_call,
     find_exchange,
-    list_exchanges,
     make_search_budget,
     snapshot_market,
 )
@@ -26,7 +26,6 @@ from grail.client.chain.max_amount.whole_balance import resolve_amount
 from grail.client.chain.together.steps import Step, StepSender
 from grail.client.exchanges.hop_cost import estimate_hop_cost
 from grail.client.exchanges.market import Quotes, get_pair_sales
-from grail.client.exchanges.paths import MAX_POOLS as MAX_POOLS  # noqa: PLC0414 -- exports it
 from grail.client.exchanges.paths import (
     POOL_VSIZE,
     PathQuote,

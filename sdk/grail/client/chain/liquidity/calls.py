@@ -14,9 +14,10 @@ from typing import Any
 
 from grail.apps.pool.quotes import pool_port
 from grail.calls.open_payments import tracks_payments
+from grail.client.app_results import AppReceipt
 from grail.client.arguments.app_arguments import Arguments
 from grail.client.arguments.call_options import SendOptions
-from grail.client.async_app import JUST_MOVED, ActionOperation, AppReceipt, AsyncDeployedApp
+from grail.client.async_app import JUST_MOVED, ActionOperation, AsyncDeployedApp
 from grail.client.chain.apps import related_apps
 from grail.client.chain.exchanges.known_classes import attach_known_class, record_handle_classes
 from grail.client.chain.exchanges.markets import find_exchange

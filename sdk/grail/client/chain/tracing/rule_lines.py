@@ -9,7 +9,8 @@ from __future__ import annotations
 import json
 from contextlib import suppress
 
-from grail.contract.compiled.description import Description, FailingPath
+from grail.contract.compiled.description import Description
+from grail.contract.compiled.execution_paths import FailingPath
 from grail.contract.reflection.source_text import read_line
 from grail.errors import Unsatisfied
 from grail.storage.store import APPS, Store

@@ -17,7 +17,7 @@ from grail.draft import escrow
 from grail.draft.draft import CARRIER
 from grail.errors import GrailError
 from grail.payments.flow import DEPOSIT, ORDER, VAULT, Flow, Outputs, Part, flow_of, format_senders
-from grail.payments.hints import CANCELLATION
+from grail.payments.records import CANCELLATION
 from grail.payments.session import Session
 from grail.protocol.charms.history import COINBASE
 from grail.storage.store import WALLETS

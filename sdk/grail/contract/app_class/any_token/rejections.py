@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NoReturn
 
-from grail.contract.datatypes.values import misused
+from grail.contract.language.running import misused
 from grail.errors import InvalidInput
 
 UNNAMED_PAYMENT = "this payment is in a token that no coin of the call names"

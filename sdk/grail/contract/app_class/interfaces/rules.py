@@ -19,15 +19,15 @@ from grail.contract.app_class.interfaces.signatures import (
 from grail.contract.app_class.other_apps.rules import Pending, bind_arguments, reject_unknown_child
 from grail.contract.app_class.parameters import parameters
 from grail.contract.app_class.utxo_classes import (
-    FIELD_CLASSES,
     MainUtxo,
     defaults_of,
     fields_of,
     get_app_fields,
     several_of,
 )
-from grail.contract.datatypes.values import misused
+from grail.contract.datatypes.field_classes import FIELD_CLASSES
 from grail.contract.language.public_names import described
+from grail.contract.language.running import misused
 from grail.zk import location
 
 TAKES_MORE = "{} takes more than pay= allows"

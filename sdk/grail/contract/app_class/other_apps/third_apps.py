@@ -16,7 +16,7 @@ from grail.contract.app_class.utxo_classes import (
     view_methods_of,
 )
 from grail.contract.datatypes.declarations.methods import find_property_getter
-from grail.contract.datatypes.values import misused
+from grail.contract.language.running import misused
 from grail.contract.reflection.instructions import summarize_bytecode
 
 WRONG_THIRD_APP = "the app that is read has a {} that no field of this app names"

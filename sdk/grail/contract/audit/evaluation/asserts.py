@@ -8,8 +8,7 @@ from collections.abc import Callable
 from functools import lru_cache
 from types import CodeType
 
-from grail.contract.reflection import source
-from grail.contract.reflection.instructions import can_return_value, has_assert
+from grail.contract.reflection.instructions import can_return_value, has_assert, iter_code_objects
 from grail.contract.reflection.source_match import is_rewritten_by_pytest
 from grail.contract.reflection.source_text import find_source
 
@@ -28,7 +27,7 @@ def _has_only_asserts(code: CodeType, _file: str) -> bool:
     results = [node.value for node in nodes if isinstance(node, ast.Return) and node.value]
     if any(ast.unparse(result) != "None" for result in results):
         return False
-    functions = [each for each in source.iter_code_objects(code) if each.co_name.isidentifier()]
+    functions = [each for each in iter_code_objects(code) if each.co_name.isidentifier()]
     if any(map(can_return_value, functions)):
         return False
     if is_rewritten_by_pytest(code) or has_assert(code):

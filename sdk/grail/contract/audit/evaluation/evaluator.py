@@ -27,6 +27,7 @@ from grail.contract.audit.views import (
 from grail.contract.datatypes.values import Condition, Number, Signed, Wide, as_condition, where
 from grail.contract.reflection import source
 from grail.contract.reflection.bytecode_hooks import HookSite, Operation, insert_hooks
+from grail.contract.reflection.instructions import iter_code_objects
 from grail.runtime.code_origin import (
     APP_CODE,
     Origin,
@@ -98,7 +99,7 @@ class InvariantEvaluator:
         original = code = function.__code__
         if self._is_by_author(function):
             code = insert_hooks(original, self._make_hook, observes=self._checker is not None)
-            for inner in source.iter_code_objects(code):
+            for inner in iter_code_objects(code):
                 self._codes[id(inner)] = inner, inner
                 self._hooked.add(id(inner))
         self._codes[id(original)] = original, code

@@ -7,13 +7,13 @@ import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 
-from grail.contract.app_class.utxo_classes import is_invariant
 from grail.contract.audit.invariant import Step, list_invariants
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import AuditState, SearchNode, StepInput, StepRejected
 from grail.contract.audit.vacuity import deploys
 from grail.contract.audit.vacuity.monitor import InvariantMonitor
 from grail.contract.audit.vacuity.names import UsedNames
+from grail.contract.datatypes.declarations.methods import is_invariant
 from grail.contract.language.doubts import Doubt
 from grail.errors import InvalidInput
 

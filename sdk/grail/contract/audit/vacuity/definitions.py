@@ -9,9 +9,10 @@ from functools import lru_cache
 from types import FunctionType
 
 from grail.contract.app_class.layout import Layout
-from grail.contract.app_class.utxo_classes import MainUtxo, attributes_of, is_invariant
+from grail.contract.app_class.utxo_classes import MainUtxo, attributes_of
 from grail.contract.audit.vacuity.names import find_reachable_values
 from grail.contract.checks.ignored_code import find_lost_decorators
+from grail.contract.datatypes.declarations.methods import is_invariant
 from grail.contract.language.doubts import Doubt
 from grail.contract.reflection import source
 from grail.contract.reflection.instructions import summarize_bytecode

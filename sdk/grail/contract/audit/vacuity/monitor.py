@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Mapping
 from functools import cached_property
 from typing import Any
 
-from grail.contract.app_class.utxo_classes import actions_of, is_action
+from grail.contract.app_class.utxo_classes import actions_of
 from grail.contract.audit.circuits import Circuits
 from grail.contract.audit.evaluation.evaluator import InvariantEvaluator
 from grail.contract.audit.evaluation.operands import OperandChecker
@@ -14,6 +14,7 @@ from grail.contract.audit.invariant import Invariant, Step, call_invariant, list
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.vacuity import deploys, results
 from grail.contract.audit.vacuity.names import UsedNames
+from grail.contract.datatypes.declarations.methods import is_action
 from grail.contract.language.doubts import Doubt
 from grail.contract.reflection.source import locate_function
 

@@ -16,7 +16,7 @@ from enum import Enum, EnumType
 from types import FunctionType
 from typing import Any, cast
 
-from grail.contract.app_class.utxo_classes import fields_of, is_action, maps_of, several_of
+from grail.contract.app_class.utxo_classes import fields_of, maps_of, several_of
 from grail.contract.checks.departures.operations import (
     BranchSite,
     Invocation,
@@ -25,10 +25,12 @@ from grail.contract.checks.departures.operations import (
     SourcePath,
 )
 from grail.contract.datatypes.declarations.app_code import AppCode
+from grail.contract.datatypes.declarations.methods import is_action
 from grail.contract.execution.debug import printing
 from grail.contract.reflection import source
+from grail.contract.reflection.source_match import FunctionNode
 
-Trees = Mapping[FunctionType, source.FunctionNode]
+Trees = Mapping[FunctionType, FunctionNode]
 
 _EXHAUSTIVE_PATHS = 8
 """After this many paths of a method, a path must take a side that no other has taken."""

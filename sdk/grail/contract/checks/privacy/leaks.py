@@ -13,12 +13,12 @@ from grail.contract.app_class.utxo_classes import (
     defaults_of,
     fields_of,
     maps_of,
-    place,
     several_of,
 )
 from grail.contract.checks.privacy.dataflow import Dataflow, list_shown_parameters
 from grail.contract.checks.privacy.forks import find_varying_lists, iter_forks
 from grail.contract.checks.privacy.outputs import Output
+from grail.contract.datatypes.declarations.methods import place
 from grail.contract.execution.traced.call import TracedCall
 from grail.contract.language.private import PrivacyError
 from grail.contract.reflection import source

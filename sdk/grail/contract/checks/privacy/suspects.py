@@ -17,12 +17,13 @@ from grail.contract.checks.privacy.dataflow import (
     list_shown_parameters,
 )
 from grail.contract.checks.privacy.forks import iter_forks
+from grail.contract.datatypes.abi.composites import NOTE_PART
 from grail.contract.datatypes.abi.defined import count_words
 from grail.contract.datatypes.bytes32.halves import list_piece_input_names
 from grail.contract.datatypes.bytes32.traced import Bytes32
 from grail.contract.datatypes.composites.packed import Packed, list_leaf_classes
 from grail.contract.datatypes.declarations.list_parameters import ListType
-from grail.contract.datatypes.maps.hashes import NOTE_PART, Hash, Note
+from grail.contract.datatypes.maps.hashes import Hash, Note
 from grail.contract.datatypes.signed.parameter import MessageType
 from grail.contract.execution.traced.call import TracedCall
 from grail.contract.language.doubts import Leak

@@ -15,12 +15,9 @@ from grail.contract.circuits.keys.key_file import (
     KeySource,
     ZkeyProver,
     get_key_file,
-    get_zkey_hashes,
 )
 from grail.errors import Incorrect, InvalidInput
 from grail.protocol.charms.bundle import Bundle, Setup
-
-__all__ = ["get_zkey_hashes", "is_same_app", "rekey_app", "with_bundle_keys", "with_zkeys"]
 
 
 def with_zkeys(

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from grail.contract.app_class.call import DEPLOY, STATE
-from grail.contract.compiled.description import SATS, Description, ExecutionPath, Method, TokenOf
+from grail.contract.compiled.description import SATS, Description, Method
+from grail.contract.compiled.execution_paths import ExecutionPath, TokenOf
 from grail.contract.datatypes.abi.scalars import HIGH, IDENTITY, JOURNAL, ROOT, SIZE, Internal
 from grail.contract.datatypes.own_tokens import identity
 from grail.errors import DecodeError

@@ -8,8 +8,8 @@ from functools import partial
 from typing import Any, NoReturn
 
 from grail.contract.datatypes.composites.packed import compute_once
-from grail.contract.datatypes.values import Number, misused, state_that
-from grail.contract.language.running import current_flow
+from grail.contract.datatypes.values import Number, state_that
+from grail.contract.language.running import current_flow, misused
 
 
 def _reject_change(name: str) -> NoReturn:

@@ -18,8 +18,8 @@ from grail.contract.datatypes.composites.packed import (
     unpack_value,
 )
 from grail.contract.datatypes.field_classes import FIELD_CLASSES
-from grail.contract.datatypes.values import Number, Wide, misused
-from grail.contract.language.running import as_owner, current_plain_call
+from grail.contract.datatypes.values import Number, Wide
+from grail.contract.language.running import as_owner, current_plain_call, misused
 from grail.errors import InvalidInput
 from grail.markup import is_enum_member
 

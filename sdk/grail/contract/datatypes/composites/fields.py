@@ -20,7 +20,8 @@ from grail.contract.datatypes.declarations.app_values import AppId
 from grail.contract.datatypes.list_fields import Several
 from grail.contract.datatypes.maps.declared import Declared
 from grail.contract.datatypes.maps.hashes import Hash
-from grail.contract.datatypes.values import Id, Owner, Text, Token, misused
+from grail.contract.datatypes.values import Id, Owner, Text, Token
+from grail.contract.language.running import misused
 
 Wrappers = Mapping[str, FieldWrapper]
 

@@ -36,7 +36,7 @@ from grail.contract.datatypes.declarations.positions import Position, type_of
 from grail.contract.datatypes.declarations.type_hints import resolve_type_hints
 from grail.contract.datatypes.maps.hashes import to_checked_elements
 from grail.contract.datatypes.maps.journal import ID_BITS
-from grail.contract.datatypes.values import Condition, Id, Text, misused
+from grail.contract.datatypes.values import Condition, Id, Text
 from grail.contract.language.public_names import described
 from grail.contract.language.running import (
     current_flow,
@@ -45,6 +45,7 @@ from grail.contract.language.running import (
     get_branch_guard,
     get_plain_call,
     mark_as_stored,
+    misused,
     resolve_condition,
 )
 from grail.contract.reflection.instructions import summarize_bytecode

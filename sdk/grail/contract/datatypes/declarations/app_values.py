@@ -6,9 +6,9 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self
 
 from grail.contract.datatypes.abi.scalars import EXCHANGE
-from grail.contract.datatypes.values import NOBODY, Condition, Id, Token, misused
+from grail.contract.datatypes.values import NOBODY, Condition, Id, Token
 from grail.contract.language.public_names import described
-from grail.contract.language.running import current_open_apps
+from grail.contract.language.running import current_open_apps, misused
 from grail.zk.circuit import Field
 from grail.zk.gadgets.bits import equal
 

@@ -12,7 +12,7 @@ from enum import Enum
 from typing import Any, NamedTuple
 
 from grail.contract.datatypes.maps.journal import ID_BITS
-from grail.contract.datatypes.values import misused
+from grail.contract.language.running import misused
 from grail.crypto.poseidon import MAX_INPUTS, poseidon
 from grail.protocol.charms.app import fe
 from grail.runtime.code_origin import SDK, find_origin

@@ -32,10 +32,9 @@ from grail.contract.datatypes.values import (
     Signed,
     Wide,
     any_number,
-    misused,
 )
 from grail.contract.language.over_limit import OverLimit
-from grail.contract.language.running import get_branch_guard
+from grail.contract.language.running import get_branch_guard, misused
 from grail.errors import InvalidInput
 from grail.protocol.charms.bundle import MAX_FIELDS, MAX_FIELDS_V3
 from grail.zk import location

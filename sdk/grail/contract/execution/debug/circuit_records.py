@@ -9,15 +9,9 @@ from typing import Any
 from grail.contract.app_class.any_token.amounts import Other
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.utxo_classes import CARRIER
-from grail.contract.compiled.description import (
-    Description,
-    ExecutionPath,
-    FactKey,
-    Method,
-    Outcome,
-    Terms,
-    Units,
-)
+from grail.contract.compiled.claims import Terms
+from grail.contract.compiled.description import Description, Method
+from grail.contract.compiled.execution_paths import ExecutionPath, FactKey, Outcome, Units
 from grail.contract.datatypes.abi.composites import (
     EscrowsType,
     ForeignCoinType,

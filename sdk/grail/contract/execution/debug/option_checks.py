@@ -10,7 +10,7 @@ import inspect
 from collections.abc import Iterator, Sequence
 from types import FunctionType
 
-from grail.contract.reflection import source
+from grail.contract.reflection.source_match import FunctionNode
 
 
 def map_arguments(
@@ -33,7 +33,7 @@ def map_arguments(
     return {name: each for name, each in arguments.items() if isinstance(each, ast.expr | None)}
 
 
-def list_assigned_names(tree: source.FunctionNode) -> set[str]:
+def list_assigned_names(tree: FunctionNode) -> set[str]:
     """Return the names that a function's body binds. Such a parameter is no option."""
     names = set[str]()
     for node in (node for part in _get_body(tree) for node in ast.walk(part)):
@@ -44,7 +44,7 @@ def list_assigned_names(tree: source.FunctionNode) -> set[str]:
 
 
 def iter_option_checks(
-    tree: source.FunctionNode, options: frozenset[str], variables: set[str]
+    tree: FunctionNode, options: frozenset[str], variables: set[str]
 ) -> Iterator[ast.stmt]:
     """Yield each `assert` of options, and each `raise` that only tests of options lead to."""
 
@@ -85,7 +85,7 @@ def iter_option_checks(
     return scan(_get_body(tree), is_tested=False, is_fixed=True)
 
 
-def _get_body(tree: source.FunctionNode) -> list[ast.stmt]:
+def _get_body(tree: FunctionNode) -> list[ast.stmt]:
     return tree.body if isinstance(tree.body, list) else [ast.Return(tree.body)]
 
 

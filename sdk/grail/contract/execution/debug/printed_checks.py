@@ -21,8 +21,9 @@ from types import BuiltinFunctionType, FunctionType, ModuleType, NoneType
 from typing import Any, get_args, get_origin
 
 from grail.contract.app_class.call import Call
-from grail.contract.app_class.utxo_classes import is_action, is_view_method
+from grail.contract.app_class.utxo_classes import is_view_method
 from grail.contract.datatypes.declarations.app_code import AppCode
+from grail.contract.datatypes.declarations.methods import is_action
 from grail.contract.datatypes.maps.declared import Map, Set
 from grail.contract.datatypes.values import Number, Owner, Wide, ceil_div, mul_div
 from grail.contract.execution.debug.printed_effects import EffectFinder, has_alias, list_variables

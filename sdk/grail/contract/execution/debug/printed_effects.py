@@ -22,7 +22,8 @@ from grail.contract.datatypes.declarations.methods import is_action
 from grail.contract.datatypes.list_fields import get_own_annotations
 from grail.contract.execution.debug import option_checks, value_classes
 from grail.contract.reflection import source
-from grail.contract.reflection.instructions import summarize_bytecode
+from grail.contract.reflection.instructions import iter_code_objects, summarize_bytecode
+from grail.contract.reflection.source_match import FunctionNode
 
 _APP_OPERATIONS = frozenset(
     {"pay_in", "pay_out", "leave", "mint", "burn", "buy_shares", "mint_share", "burn_share"}
@@ -309,7 +310,7 @@ class EffectFinder:
     def _find_tree_effect(
         self,
         function: FunctionType,
-        tree: source.FunctionNode,
+        tree: FunctionNode,
         parameters: _Parameters = _UNKNOWN,
     ) -> _Effect:
         if (tree, parameters) in self._running:
@@ -478,7 +479,7 @@ def _exhausts_generators(node: ast.expr) -> bool:
     return is_call or isinstance(node, ast.Starred)
 
 
-def _map_defaults(tree: source.FunctionNode) -> dict[str, ast.expr]:
+def _map_defaults(tree: FunctionNode) -> dict[str, ast.expr]:
     parameters = tree.args
     positional = reversed(parameters.posonlyargs + parameters.args)
     pairs = (
@@ -511,7 +512,7 @@ def _is_entry_point(function: FunctionType) -> bool:
 
 def list_variables(function: FunctionType) -> set[str]:
     """Return the local names of a function, and of the functions inside it."""
-    codes = source.iter_code_objects(function.__code__)
+    codes = iter_code_objects(function.__code__)
     return {name for code in codes for name in (*code.co_varnames, *code.co_cellvars)}
 
 

@@ -11,7 +11,7 @@ import warnings
 from collections.abc import Callable
 from types import CodeType
 
-from grail.contract.reflection import source
+from grail.contract.reflection.instructions import iter_code_objects
 from grail.contract.reflection.source_match import (
     compile_module,
     find_definition,
@@ -87,7 +87,7 @@ def _compile_function(
     return next(
         (
             c
-            for c in source.iter_code_objects(module_code)
+            for c in iter_code_objects(module_code)
             if (c.co_name, c.co_firstlineno) == name_and_line
         ),
         None,

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from grail.calls import deferred
 from grail.contract.app_class.any_token.amounts import Amounts
-from grail.contract.datatypes.maps.hashes import NOTE_PART
+from grail.contract.datatypes.abi.composites import NOTE_PART
 from grail.contract.datatypes.maps.journal import EventShape, Numbers
 from grail.contract.execution.plain.around import (
     CallContext,

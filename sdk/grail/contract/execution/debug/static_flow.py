@@ -30,6 +30,7 @@ from grail.contract.execution.debug.static_values import (
 )
 from grail.contract.execution.debug.value_classes import get_hint
 from grail.contract.reflection import source
+from grail.contract.reflection.source_match import FunctionNode
 from grail.runtime.code_origin import is_compiler_class
 
 Variables = Mapping[str, Values]
@@ -152,7 +153,7 @@ class StaticFlow:
         """Visit a node whose parts may run in any order, any number of times."""
         self.visits.append(Visit(node, frame, [UNKNOWN]))
         frame = _forget(frame, node)._replace(is_certain=False)
-        if isinstance(node, source.FunctionNode | ast.ClassDef):  # it runs later
+        if isinstance(node, FunctionNode | ast.ClassDef):  # it runs later
             frame = frame._replace(variables={})
         for part in ast.iter_child_nodes(node):
             if isinstance(part, ast.stmt):

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.compiled.description import CoinClass, Description
 from grail.contract.datatypes.abi.composites import (
+    NOTE_PART,
     ForeignCoinType,
     Items,
     ListOf,
@@ -20,7 +21,6 @@ from grail.contract.datatypes.abi.names import NameLookup
 from grail.contract.datatypes.abi.results import parse_result_type
 from grail.contract.datatypes.abi.scalars import APP, ORACLE_KEY, OWNER, TOKEN, Internal
 from grail.contract.datatypes.abi.types import AbiType, Scalar, join_path
-from grail.contract.datatypes.maps.hashes import NOTE_PART
 from grail.contract.datatypes.maps.journal import MapShape, Numbers
 from grail.contract.execution.debug.explanation import format_recorded_value
 from grail.contract.execution.debug.recorded import CoinNumbers, Effects, Recorded, is_secret

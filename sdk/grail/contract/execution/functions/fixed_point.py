@@ -9,10 +9,10 @@ from collections.abc import Callable
 from numbers import Integral
 from typing import cast
 
-from grail.contract.datatypes.values import I64, U128, Number, Signed, as_signed, misused
+from grail.contract.datatypes.values import I64, U128, Number, Signed, as_signed
 from grail.contract.execution.plain import numbers
 from grail.contract.execution.plain.refusal import Refusal
-from grail.contract.language.running import branch_decider, current_plain_call
+from grail.contract.language.running import branch_decider, current_plain_call, misused
 from grail.zk import location
 from grail.zk.circuit import Field
 from grail.zk.gadgets import exponential

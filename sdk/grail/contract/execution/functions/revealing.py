@@ -14,7 +14,6 @@ from grail.contract.datatypes.values import (
     Signed,
     any_number,
     as_condition,
-    misused,
     where,
 )
 from grail.contract.execution.merging.numbers import Kind, Mixed, Part, split_by_kind
@@ -25,6 +24,7 @@ from grail.contract.language.running import (
     branch_decider,
     current_plain_call,
     find_kind_dispatcher,
+    misused,
 )
 from grail.zk.circuit import Field, existing_circuit
 from grail.zk.gadgets.bits import Bool

@@ -15,7 +15,7 @@ from typing import Any, NoReturn
 
 from grail.contract.datatypes.composites.enums import Choice
 from grail.contract.datatypes.composites.runs import run_branch as _branch
-from grail.contract.datatypes.values import Condition, Id, Number, misused
+from grail.contract.datatypes.values import Condition, Id, Number
 from grail.contract.execution.debug.recompile import build_hook_call
 from grail.contract.execution.merging.bools import may_be_bool
 from grail.contract.execution.merging.numbers import (
@@ -28,7 +28,7 @@ from grail.contract.execution.merging.numbers import (
 from grail.contract.execution.merging.plan import get_merge_origins
 from grail.contract.execution.traced.refusals import RefusedHere
 from grail.contract.language.over_limit import OverLimit
-from grail.contract.language.running import NO_ITEM, get_flow
+from grail.contract.language.running import NO_ITEM, get_flow, misused
 from grail.zk import location
 
 MAX_TABLE_SIZE = 1_024

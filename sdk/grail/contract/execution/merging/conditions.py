@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from functools import partial
 from typing import Any, NoReturn
 
-from grail.contract.compiled.description import OPPOSITE
+from grail.contract.compiled.claims import OPPOSITE
 from grail.contract.datatypes.composites.enums import Choice
 from grail.contract.datatypes.values import Condition, Number
 from grail.contract.execution.merging import bools

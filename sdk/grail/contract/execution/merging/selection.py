@@ -13,16 +13,7 @@ from grail.contract.datatypes.composites.enums import Choice, get_enum_class
 from grail.contract.datatypes.declarations.chosen_tokens import Units
 from grail.contract.datatypes.list_fields import Cells
 from grail.contract.datatypes.maps.recorder import JournalUsage
-from grail.contract.datatypes.values import (
-    MAX_TEXT,
-    Condition,
-    Id,
-    Number,
-    Signed,
-    Text,
-    Token,
-    as_condition,
-)
+from grail.contract.datatypes.values import Condition, Id, Number, Signed, Text, Token, as_condition
 from grail.contract.execution.merging import bools, copies, states
 from grail.contract.execution.merging.numbers import (
     ONE,
@@ -52,6 +43,7 @@ from grail.contract.execution.merging.states import (
     Unmergeable,
 )
 from grail.contract.language.running import get_flow
+from grail.contract.language.texts import MAX_TEXT
 from grail.errors import InvalidInput
 from grail.zk.circuit import Field
 from grail.zk.gadgets.bits import Bool, select_as_wire

@@ -6,12 +6,13 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from grail.contract.app_class.secret import SEALED, Secret
+from grail.contract.datatypes.abi.composites import NOTE_PART
 from grail.contract.datatypes.abi.scalars import Digest
 from grail.contract.datatypes.maps.hash_encoding import Preimage
-from grail.contract.datatypes.maps.hashes import NOTE_PART, Note
+from grail.contract.datatypes.maps.hashes import Note
 from grail.contract.datatypes.maps.journal import ID_BITS
 from grail.contract.datatypes.signed.keys import is_valid_signature
-from grail.contract.datatypes.values import BIAS, NOBODY, current_plain_call, misused
+from grail.contract.datatypes.values import BIAS, NOBODY
 from grail.contract.execution.plain.ids import (
     PlainAppId,
     PlainHash,
@@ -26,7 +27,7 @@ from grail.contract.execution.plain.numbers import NO, YES, Truth, Unsigned, fin
 from grail.contract.execution.plain.refusal import Refusal
 from grail.contract.execution.price import WRONG_ORACLE, WRONG_SCOPE, AgreedPrice, Price
 from grail.contract.language.public_names import described
-from grail.contract.language.running import get_plain_call
+from grail.contract.language.running import current_plain_call, get_plain_call, misused
 from grail.crypto.poseidon import poseidon
 from grail.errors import InvalidInput
 from grail.zk.r1cs import MODULUS

@@ -20,12 +20,13 @@ from grail.contract.app_class.utxo_classes import (
 )
 from grail.contract.datatypes.composites.fields import construct_coin
 from grail.contract.datatypes.list_fields import Item
-from grail.contract.datatypes.values import Owner, Token, current_plain_call, misused
+from grail.contract.datatypes.values import Owner, Token
 from grail.contract.execution.plain.field_types import FieldType, FieldTypes
 from grail.contract.execution.plain.ids import PlainOwner, PlainToken
 from grail.contract.execution.plain.lists import PlainListField
 from grail.contract.execution.plain.numbers import NO, YES, ZERO, Unsigned
 from grail.contract.execution.plain.refusal import Refusal
+from grail.contract.language.running import current_plain_call, misused
 from grail.errors import InvalidInput
 from grail.zk import location
 

@@ -15,8 +15,9 @@ from grail.contract.app_class.layout import Layout
 from grail.contract.app_class.utxo_classes import get_app_fields
 from grail.contract.circuits.work import PER_RUN, charge_cost
 from grail.contract.compiled.description import Description
-from grail.contract.datatypes.values import DIVISION, misused
 from grail.contract.execution import branches
+from grail.contract.language.division import DIVISION
+from grail.contract.language.running import misused
 from grail.errors import InvalidInput
 from grail.zk import location
 

@@ -19,6 +19,7 @@ from grail.contract.circuits.compiler import compiler_digest
 from grail.contract.execution.plain.frozen import Code, Constants
 from grail.contract.execution.plain.summary import ClassSummary
 from grail.contract.reflection import source
+from grail.contract.reflection.instructions import iter_code_objects
 from grail.contract.reflection.missing_code import find_missing_code, list_missing_cells
 from grail.contract.reflection.source_match import (
     get_first_line,
@@ -69,7 +70,7 @@ def hash_bytecode(code: Code) -> bytes:
     summaries = []
     for function in _list_hashed_functions(code):
         hashed_names = _get_hashed_names(function)
-        for part in source.iter_code_objects(function.__code__):
+        for part in iter_code_objects(function.__code__):
             constants = [value for value in part.co_consts if isinstance(value, int | str | tuple)]
             names = tuple(hashed_names.get(name, name) for name in part.co_names)
             summaries.append((part.co_code, names, constants))

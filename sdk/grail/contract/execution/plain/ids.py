@@ -11,12 +11,12 @@ from grail.contract.datatypes.abi.scalars import Digest
 from grail.contract.datatypes.bytes32.long_texts import size_of
 from grail.contract.datatypes.bytes32.traced import constant_number, reject_bytes_operation
 from grail.contract.datatypes.declarations.app_values import app_in, get_app_action
-from grail.contract.datatypes.values import NOBODY, misused, text_number
+from grail.contract.datatypes.values import NOBODY
 from grail.contract.execution.plain.numbers import NO, YES
 from grail.contract.execution.plain.refusal import Refusal, is_inspecting
 from grail.contract.language.public_names import mistyped, type_name
-from grail.contract.language.running import as_owner
-from grail.contract.language.texts import MAX_LONG_TEXT, MAX_TEXT, too_long
+from grail.contract.language.running import as_owner, current_plain_call, misused
+from grail.contract.language.texts import MAX_LONG_TEXT, MAX_TEXT, text_number, text_of, too_long
 from grail.runtime.copying import Immutable
 
 NameOf = Callable[[str, int], str]
@@ -125,7 +125,7 @@ class PlainAppId(PlainId):
     __hash__ = PlainId.__hash__
 
     def __getattr__(self, name: str) -> Any:
-        run = values.current_plain_call.get()
+        run = current_plain_call.get()
         if run is not None and name in {"token", "own_token"}:
             return run.types[values.Token].read(self.number)
         return get_app_action(self, name, run and run.inputs[0])
@@ -227,7 +227,7 @@ class PlainText(str):
     @classmethod
     def read(cls, number: int) -> Self:
         """Return the string that a stored number encodes."""
-        return cls(values.text_of(number))
+        return cls(text_of(number))
 
     @classmethod
     def assigned(cls, value: object) -> Self:
@@ -266,7 +266,7 @@ class PlainLongText(PlainText):
     @classmethod
     def of(cls, size: int, number: int) -> Self:
         """Return the string that a stored number encodes."""
-        text = cls(values.text_of(number, size))
+        text = cls(text_of(number, size))
         text.SIZE = size
         text.number = number
         return text

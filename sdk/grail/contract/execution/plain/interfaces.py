@@ -16,12 +16,13 @@ from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.interfaces import rules
 from grail.contract.app_class.interfaces.rules import Invoking
 from grail.contract.app_class.interfaces.signatures import ActionSignature, get_result_tuple_class
-from grail.contract.app_class.utxo_classes import SATS, place
+from grail.contract.app_class.utxo_classes import SATS
 from grail.contract.datatypes.bytes32.traced import Split
 from grail.contract.datatypes.composites.enums import Choice
 from grail.contract.datatypes.composites.runs import get_original_class
 from grail.contract.datatypes.declarations.app_values import make_app_id_class
-from grail.contract.datatypes.values import Id, Text, Token, misused
+from grail.contract.datatypes.declarations.methods import place
+from grail.contract.datatypes.values import Id, Text, Token
 from grail.contract.execution.plain import numbers
 from grail.contract.execution.plain.around import (
     InterfaceCall,
@@ -40,7 +41,7 @@ from grail.contract.execution.plain.other_apps import (
     settle_nested_call,
 )
 from grail.contract.execution.plain.refusal import Refusal
-from grail.contract.language.running import get_plain_call
+from grail.contract.language.running import get_plain_call, misused
 
 _callers: ContextVar[tuple[int, ...]] = ContextVar("callers", default=())
 """The apps that wait for the answer of a call through an interface."""

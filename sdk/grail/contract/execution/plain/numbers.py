@@ -25,6 +25,7 @@ from grail.contract.execution.plain.refusal import FailedComparison, Refusal, is
 from grail.contract.language.known_values import to_python
 from grail.contract.language.powers import require_constant_base
 from grail.contract.language.public_names import mistyped
+from grail.contract.language.running import current_plain_call, misused
 from grail.display.notebook import print_status_line
 from grail.runtime.copying import Immutable
 from grail.zk import location
@@ -35,7 +36,7 @@ from grail.zk.gadgets.wide import DIVISION_BY_ZERO, MAX_UINT, TOO_LARGE
 _to_raw_int = operator.index
 """Returns a number as a bare `int`, in half the time of `int`. It is wrong for a `RoundedUp`."""
 
-_get_current_call = values.current_plain_call.get
+_get_current_call = current_plain_call.get
 
 
 class Truth:
@@ -216,7 +217,7 @@ class Quotient(PlainNumber):
     __slots__ = ()
 
     def __format__(self, spec: str) -> str:
-        if (call := values.current_plain_call.get()) is not None and call.shows and call.is_looking:
+        if (call := current_plain_call.get()) is not None and call.shows and call.is_looking:
             call.printed = [*call.printed, self]
         return format(int(self), spec)
 
@@ -285,9 +286,9 @@ def convert_known_value(value: Any) -> Any:
 
 def _raise_not_a_number(value: object) -> NoReturn:
     if isinstance(getattr(value, "TYPE", None), str) and hasattr(value, "number"):
-        values.misused(*mistyped(value, "a number"))
+        misused(*mistyped(value, "a number"))
     values.as_number(bool(value) if isinstance(value, Truth) else value)
-    values.misused("got a circuit value in plain Python", "create numbers inside the method")
+    misused("got a circuit value in plain Python", "create numbers inside the method")
 
 
 def is_signed(number: Any) -> bool:
@@ -325,7 +326,7 @@ def to_unsigned(value: Any) -> Any:
 def round_quotient_up(value: Any) -> Any:
     """Round a quotient up, unless it is used already. Any other number stays as it is."""
     if type(value) is Quotient:
-        if (call := values.current_plain_call.get()) is not None:
+        if (call := current_plain_call.get()) is not None:
             if call.is_looking:
                 return Unsigned(int(value) + 1)
             if call.printed and any(value is printed_quotient for printed_quotient in call.printed):

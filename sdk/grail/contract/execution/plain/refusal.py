@@ -10,7 +10,6 @@ from types import FrameType, TracebackType
 
 from grail.calls.tracebacks import build_traceback
 from grail.contract.datatypes.composites.enums import explain_missing_member
-from grail.contract.datatypes.values import current_plain_call
 from grail.contract.execution.debug.messages import (
     add_zero_payout_hint,
     format_rejection_message,
@@ -20,7 +19,7 @@ from grail.contract.execution.debug.recorded import record_call_inputs
 from grail.contract.language.failed_operation import (
     format_comparison,
 )
-from grail.contract.language.running import NEGATIVE_ROOT, NO_ITEM
+from grail.contract.language.running import NEGATIVE_ROOT, NO_ITEM, current_plain_call
 from grail.errors import AmountTooLarge, InvalidInput, RefusalKind, Unsatisfied
 from grail.runtime.code_origin import is_simulator_module
 from grail.zk import location

@@ -15,13 +15,12 @@ from grail.contract.app_class.utxo_classes import (
 from grail.contract.datatypes.bytes32.halves import list_high_field_names
 from grail.contract.datatypes.bytes32.traced import Split
 from grail.contract.datatypes.composites.containers import get_raw_attribute
-from grail.contract.datatypes.values import misused
 from grail.contract.execution.traced.callee_runs import (
     strip_token_ref,
 )
 from grail.contract.execution.traced.changes import Changes
 from grail.contract.execution.traced.protocols import Facts
-from grail.contract.language.running import require_fork
+from grail.contract.language.running import misused, require_fork
 from grail.zk import location
 from grail.zk.circuit import Field
 

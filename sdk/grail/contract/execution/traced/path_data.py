@@ -10,14 +10,13 @@ from grail.contract.app_class.layout import Layout
 from grail.contract.app_class.other_apps.links import NO_LINKS
 from grail.contract.app_class.utxo_classes import CARRIER, SATS, units_of
 from grail.contract.circuits.circuit_bytes import TracedBytes
-from grail.contract.compiled.description import (
-    Claim,
+from grail.contract.compiled.claims import Claim, Terms
+from grail.contract.compiled.execution_paths import (
     CoinAfter,
     ExecutionPath,
     Input,
     PaymentOut,
     Payout,
-    Terms,
     TokenOf,
 )
 from grail.contract.datatypes.values import Number

@@ -10,7 +10,7 @@ import grail
 from grail.client import async_app
 from grail.contract.app_class.any_token import rejections
 from grail.contract.compiled import app_bytes
-from grail.contract.compiled.description import Outcome
+from grail.contract.compiled.execution_paths import Outcome
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InsufficientFunds, InvalidInput, SpellIncorrect, Unsatisfied
 from grail.protocol.charms.app import TOKEN

@@ -10,7 +10,7 @@ from harness.scale import scale_parts
 from sample_apps.private_actions import MAP, SET, find_marked_place, make_app
 
 import grail
-from grail.contract.compiled.description import ExecutionPath
+from grail.contract.compiled.execution_paths import ExecutionPath
 from grail.contract.language.private import PrivacyError
 from grail.contract.pipeline.pooled_compiler import check_class, describe, trace_trials
 from grail.errors import InvalidInput

@@ -9,8 +9,8 @@ from scenarios.page_world import Served
 
 import grail
 from grail import Map, PooledApp, action
-from grail.contract.app_class.utxo_classes import FIELD_CLASSES
 from grail.contract.datatypes.abi.scalars import SCALARS, Integer
+from grail.contract.datatypes.field_classes import FIELD_CLASSES
 from grail.contract.datatypes.values import Number
 from grail.errors import InvalidInput
 from grail.page.api.arguments import describe_parameters

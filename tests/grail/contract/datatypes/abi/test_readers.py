@@ -17,7 +17,7 @@ from grail import U64, Guarded, PooledApp, action
 from grail.contract.datatypes.abi.composites import GuardedCoinsType, NoteType
 from grail.contract.datatypes.abi.parsing import Scope, parse_parameter_type
 from grail.contract.datatypes.abi.scalars import APP, EXCHANGE, SCALARS, Internal
-from grail.contract.datatypes.values import text_number
+from grail.contract.language.texts import text_number
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput
 from grail.page.api.values import to_json_value

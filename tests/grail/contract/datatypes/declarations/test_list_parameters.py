@@ -13,7 +13,7 @@ import grail
 from grail import I64, U64, Hash, Length, Owner, PooledApp, Token, action, where
 from grail.commands.app_arguments import parse_method_arguments as from_shell
 from grail.contract.compiled import app_bytes
-from grail.contract.compiled.description import ExecutionPath
+from grail.contract.compiled.execution_paths import ExecutionPath
 from grail.contract.datatypes.abi.parsing import parse_parameter_type
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput, Unsatisfied

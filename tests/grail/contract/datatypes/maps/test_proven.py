@@ -9,7 +9,7 @@ import pytest
 from adversaries.forging import first_failure, forged
 
 from grail import U64, Map, Owner, native
-from grail.contract.app_class.utxo_classes import FIELD_CLASSES
+from grail.contract.datatypes.field_classes import FIELD_CLASSES
 from grail.contract.datatypes.maps import entries
 from grail.contract.datatypes.maps.declared import Root, Size, declared
 from grail.contract.datatypes.maps.hashes import low_bits

@@ -7,7 +7,7 @@ from random import Random
 import pytest
 
 from grail import U64, Map, Owner, native
-from grail.contract.app_class.utxo_classes import FIELD_CLASSES
+from grail.contract.datatypes.field_classes import FIELD_CLASSES
 from grail.contract.datatypes.maps import entries
 from grail.contract.datatypes.maps.declared import Root, Size, declared
 from grail.contract.datatypes.maps.proven import Proven

@@ -7,7 +7,7 @@ import pytest
 from sample_apps.signed_apps import Voucher
 
 from grail import Signed, native
-from grail.contract.app_class.utxo_classes import FIELD_CLASSES
+from grail.contract.datatypes.field_classes import FIELD_CLASSES
 from grail.contract.datatypes.signed import text
 from grail.contract.datatypes.signed.keys import PublicKey, derive_storable_key, hash_public_key
 from grail.contract.datatypes.signed.parameter import build_message_type

@@ -12,9 +12,9 @@ from reference_models.two_meanings import HEAD, Compiled, Result, agreed, app_of
 
 import grail
 from grail import native
-from grail.contract.datatypes.values import text_number
 from grail.contract.execution.functions.text_length import count_traced_characters, length
 from grail.contract.execution.plain.ids import PlainText
+from grail.contract.language.texts import text_number
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput
 from grail.zk.circuit import Circuit, Field

@@ -25,7 +25,7 @@ from grail import (
     action,
 )
 from grail.contract.compiled import compression
-from grail.contract.compiled.description import ExecutionPath
+from grail.contract.compiled.execution_paths import ExecutionPath
 from grail.contract.language.running import BRANCH_MESSAGE
 from grail.contract.pipeline.pooled_compiler import check_without_keys, describe
 from grail.errors import InvalidInput, TooLarge, Unsatisfied

@@ -34,13 +34,14 @@ from grail import (
     action,
 )
 from grail.contract.app_class.call import DEPLOY
-from grail.contract.datatypes.values import BIAS, text_number
+from grail.contract.datatypes.values import BIAS
 from grail.contract.execution.plain.app import PlainApp
 from grail.contract.execution.plain.coins import ESCROW, Coin
 from grail.contract.execution.plain.maps import get_map_writes
 from grail.contract.execution.plain.refusal import Refusal
 from grail.contract.execution.plain.stored import Stored
 from grail.contract.execution.price import ORACLES_DISAGREE, WRONG_ORACLE, WRONG_SCOPE
+from grail.contract.language.texts import text_number
 from grail.errors import InvalidInput
 
 ALICE, BOB, GOLD, SCOPE = 11, 12, 21, (31, 32)

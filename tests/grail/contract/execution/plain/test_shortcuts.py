@@ -9,10 +9,10 @@ from types import SimpleNamespace
 import pytest
 
 import grail
-from grail.contract.datatypes.values import current_plain_call
 from grail.contract.execution.plain import numbers
 from grail.contract.execution.plain.numbers import LIMIT, MAX_UINT, Quotient, Signed, Unsigned
 from grail.contract.execution.plain.refusal import Refusal
+from grail.contract.language.running import current_plain_call
 from grail.errors import Unsatisfied
 
 OPERANDS = [
