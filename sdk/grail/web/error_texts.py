@@ -359,7 +359,8 @@ def _describe_full_chain(_error: GrailError, reader: Reader, _text: ErrorText) -
 
 
 def _describe_missing_quorum(error: GrailError, reader: Reader, text: ErrorText) -> ErrorText:
-    if HALTED_RULE in str(error):
+    assert isinstance(error, QuorumNotReached)
+    if error.rule == HALTED_RULE:
         advice = "tell the site's author" if reader.is_visitor else HALTED_HINT
         hint = f"a retry does not help: {advice}"
         return structs.replace(text, message=f"The {HALTED_REASON}.", hint=hint)

@@ -6,6 +6,9 @@ from scenarios.page_world import Served
 
 import grail
 from grail.errors import InvalidInput
+from grail.quorum.readiness import HALTED_REASON, HALTED_RULE
+from grail.quorum.report import REFUSED, SILENT, Report
+from grail.web.error_texts import Reader, describe_error
 
 
 def test_halted_operators_are_not_said_to_sign_or_to_have_stopped_a_theft():
@@ -33,3 +36,16 @@ def test_halted_operators_are_not_said_to_sign_or_to_have_stopped_a_theft():
         body = {"wallet": "alice", "amount": "10000"}
         error = served.http.post("peg-out", json=body, headers={"Grail-Display": "sats"}).json()
         assert "halted" in error["display"]["message"]
+
+
+@pytest.mark.parametrize(("halted_count", "is_hopeless"), [(1, False), (2, True)])
+def test_a_retry_is_called_useless_only_if_the_halted_operators_block_a_quorum(
+    halted_count, is_hopeless
+):
+    report = Report()
+    for operator in range(4):
+        answer = (REFUSED, f"{HALTED_RULE}: alarm") if operator < halted_count else (SILENT, "down")
+        report.add("voted", operator, *answer, seconds=0)
+    error = report.failure("voted", good=0, quorum=3)
+    text = describe_error(error, Reader(is_visitor=False))
+    assert (HALTED_REASON in text.message) is is_hopeless

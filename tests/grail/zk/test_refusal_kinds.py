@@ -174,7 +174,6 @@ ALLOWED = {
     "apps/zkbtc/peg_out.py": "keeps the end of a hint that it replaces, and decides nothing",
     "contract/app_class/swaps.py": "adds the exchange's tokens to an adapter's rule, for display",
     "draft/interfaces.py": "names the exchange in the message of an adapter's rule, for display",
-    "web/error_texts.py": "finds the rule of halted operators in a list of refusals, for display",
 }
 
 
