@@ -104,8 +104,7 @@ def _render_form(
 def _render_fold(title: str, loot: str, form: Html) -> Html:
     about = (
         f"Ask the operators to sign a transaction that steals {loot}, and see which of their "
-        "checks rejects it. To let a theft succeed, corrupt operators or switch rules off in "
-        "Python, as lessons 6 and 8 of the course do: this page cannot."
+        "checks rejects it."
     )
     return tag(
         "details", tag("summary", title), tag("p", about, class_="soft"), form, class_="method"

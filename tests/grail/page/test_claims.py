@@ -81,6 +81,13 @@ def test_each_theft_of_the_lesson_has_a_control_and_its_own_failed_check(served)
     served.post("apps/zkBTC/steal", 404, wallet="mallory", deposit="nonsense")
 
 
+def test_a_thefts_form_proposes_no_exercise_that_needs_python(served):
+    for app in "JAR", "zkBTC":
+        view = read_text(served, f"apps/{app}?wallet=mallory")
+        assert "Simulate a theft" in view
+        assert not re.search("Python|lesson", view)
+
+
 def test_a_theft_that_worked_is_not_called_refused(served):
     served.net.corrupt(3)
     txid = str(served.net.wallet("mallory").steal("POOL").receipt.txid)
