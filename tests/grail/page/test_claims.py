@@ -139,6 +139,22 @@ def test_the_vaults_view_says_what_thefts_have_taken(served):
     assert "not fully backed" in view
 
 
+@pytest.mark.parametrize("cause", ["corrupt operators", "a missing rule"])
+def test_a_stolen_deposit_is_in_its_owners_history_and_in_no_bystanders(served, cause):
+    net = served.net
+    alice = net.wallet("alice")
+    deposit = alice.deposit(70_000)
+    net.mine(6)
+    net.corrupt(3 if cause == "corrupt operators" else 0)
+    with net.without(*(["RowPayee"] if cause == "a missing rule" else [])):
+        txid = net.wallet("mallory").steal(deposit).receipt.txid
+        [entry] = alice.history(1)
+        assert (entry.txid, entry.action, entry.balance_change) == (txid, "Theft", {})
+        assert "70,000 sats" in entry.summary
+        assert str(txid) in read_html(served, "wallets/alice")
+        assert str(txid) not in read_html(served, "wallets/tom")
+
+
 def test_a_check_that_was_switched_off_is_not_shown_as_passed(served):
     with served.net.without("TurnstileBroken"):
         checks = served.post("apps/zkBTC/steal", wallet="mallory")["checks"]

@@ -15,6 +15,7 @@ from grail.payments.session import Session
 from grail.protocol.charms.app import TOKEN, Contract
 from grail.protocol.charms.guarded_coins import quorum_scripts
 from grail.protocol.charms.history import Validated
+from grail.protocol.charms.public_inputs import Row
 from grail.types import Txid
 from grail.wallet.coins import Coin
 from grail.wallet.names import Labels
@@ -28,6 +29,7 @@ class PublishedTheft:
     - `lost`: what the app has lost, by the names of the tokens. For zkBTC, these are the vault's
       sats.
     - `deposit_sats`: the sats of the deposits that it has spent. Only zkBTC has deposits.
+    - `depositors`: the scripts of those deposits' owners.
     - `is_void`: whether wallets reject the transaction, so that its tokens and states are gone.
       They accept it only while a test network has its rules switched off.
     """
@@ -35,6 +37,7 @@ class PublishedTheft:
     txid: Txid
     lost: Mapping[str, int]
     deposit_sats: int
+    depositors: frozenset[bytes]
     is_void: bool
 
 
@@ -78,6 +81,12 @@ def describe_vault_loss(theft: PublishedTheft) -> str:
 def is_theft(session: Session, tx: Tx) -> bool:
     """Whether `find_thefts` has a transaction for any app."""
     return bool(describe_theft(session, tx))
+
+
+def has_stolen_deposit(session: Session, tx: Tx, owner_script: bytes) -> bool:
+    """Whether a transaction is the theft of a deposit that this script should have got."""
+    theft = read_theft(session, session.zkbtc, tx)
+    return theft is not None and owner_script in theft.depositors
 
 
 def is_void(verdict: Validated) -> bool:
@@ -137,23 +146,25 @@ def _measure_theft(
             if output.script in scripts
         )
         lost -= sum_funds(returned, session.labels)
-    deposit_sats = _sum_spent_deposits(session, tx, spent) if is_vault else 0
+    deposits = _list_spent_deposits(session, tx, spent) if is_vault else []
+    deposit_sats = sum(spent[row.input].sats for row in deposits)
     if not (lost or deposit_sats or (guarded and is_void)):  # a read of an app needs no proof
         return None
-    return PublishedTheft(tx.txid, dict(sorted(lost.items())), deposit_sats, is_void)
+    depositors = frozenset(row.owner_script for row in deposits)
+    return PublishedTheft(tx.txid, dict(sorted(lost.items())), deposit_sats, depositors, is_void)
 
 
-def _sum_spent_deposits(session: Session, tx: Tx, spent: Mapping[int, Coin]) -> int:
-    """Count only what the quorum has signed: anybody can publish a spell with a made-up row."""
+def _list_spent_deposits(session: Session, tx: Tx, spent: Mapping[int, Coin]) -> list[Row]:
+    """List only what the quorum has signed: anybody can publish a spell with a made-up row."""
     stages = list_stages(session.ledger, tx)
     if len(stages) != 1:  # no stage of several can spend a deposit
-        return 0
+        return []
     spell = stages[0].spell
     scripts = quorum_scripts(spell, session.ledger.record, session.network)
-    indexes = (row.input for row in spell.inputs(session.zkbtc).rows if row.input in spent)
-    return sum(
-        spent[index].sats
-        for index in indexes
+    rows = (row for row in spell.inputs(session.zkbtc).rows if row.input in spent)
+    return [
+        row
+        for row in rows
         # An owner who takes a deposit back uses its script path, whose witness is longer.
-        if spent[index].output.script in scripts and len(tx.inputs[index].witness) == 1
-    )
+        if spent[row.input].output.script in scripts and len(tx.inputs[row.input].witness) == 1
+    ]

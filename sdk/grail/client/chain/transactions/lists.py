@@ -8,6 +8,7 @@ from dataclasses import replace
 from numbers import Number
 
 from grail.bitcoin.tx import Tx
+from grail.client.chain.stolen_funds import has_stolen_deposit
 from grail.client.chain.transactions.summaries import NamedFlows, compute_fee, describe_transaction
 from grail.client.transactions.listing import BlockTransactions, ListedTransaction, Transactions
 from grail.errors import Unavailable, WrongArguments
@@ -54,12 +55,12 @@ async def list_block(session: Session, height: int | None) -> BlockTransactions:
 async def list_history(
     session: Session, script: bytes, name: str, limit: int | None
 ) -> Transactions:
-    """Return the transactions that paid a script or spent from it: all, or the newest `limit`."""
+    """Return a script's transactions: all, or the newest `limit`."""
     await session.refresh()
     ledger = session.ledger
     flows = NamedFlows(session)
     entries = []
-    for tx in iter_script_transactions(ledger, script):
+    for tx in iter_script_transactions(session, script):
         entry = _build_entry(session, flows, tx, ledger.confirmed_at(tx.txid))
         entries.append(replace(entry, balance_change=_sum_balance_change(session, tx, script)))
         if len(entries) == limit:
@@ -68,10 +69,11 @@ async def list_history(
     return Transactions(reversed(entries), f"history of {name}{since}")
 
 
-def iter_script_transactions(ledger: Ledger, script: bytes) -> Iterator[Tx]:
-    """Yield the transactions that paid a script or spent from it, the newest first."""
+def iter_script_transactions(session: Session, script: bytes) -> Iterator[Tx]:
+    """Yield what paid a script, spent from it or stole its deposit, the newest first."""
+    ledger = session.ledger
     for tx in ledger.newest(with_coinbases=True):
-        if any(_iter_own_coins(ledger, tx, script)):
+        if any(_iter_own_coins(ledger, tx, script)) or has_stolen_deposit(session, tx, script):
             yield tx
 
 
