@@ -52,6 +52,9 @@ FOLDERS = (WALLETS, UNFINISHED, SENT, ONCE, ASKED, APPS)
 CLAIMS = "claims.json"
 """The file with the coins that running calls have reserved."""
 
+FAILED_CALLS = "failed-calls.json"
+"""The file with the reasons why the web UI's latest calls have failed."""
+
 BLOCK_TIME_FILE = "block-time"
 """The file in a devnet's folder with the seconds between its blocks, if it mines by itself."""
 

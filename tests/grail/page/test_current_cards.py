@@ -14,7 +14,9 @@ from scenarios.public_world import FAUCET_SATS, VisitorClient
 
 import grail
 from grail import SATS, U64, Call, Owner, action
+from grail.errors import QuorumNotReached
 from grail.page import app_view
+from grail.page.api.failure_log import FailureLog
 from grail.page.public.server import PublicPage
 
 SWAP = {"wallet": "bob", "give": "USD", "get": "zkBTC", "amount": "100 USD"}
@@ -131,6 +133,9 @@ def test_an_outcome_has_the_reason_of_a_forms_failure(served):
     outcome = served.get("outcome", key="lost", wallet="bob")
     assert (outcome["state"], outcome["failure"]) == ("unpaid", error["display"])
     assert "failure" not in served.get("outcome", key="lost", wallet="alice")
+    files_after_restart = served.net.session.store.copy()
+    log = FailureLog(files_after_restart, served.net.wallet("bob").inner.script)
+    assert log.find("lost").message == error["display"]["message"]
 
     served.http.post("swap", json=served.post("card/swap", **SWAP)["terms"], headers=headers)
     assert "failure" not in served.get("outcome", key="lost", wallet="bob")

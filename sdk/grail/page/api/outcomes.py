@@ -10,6 +10,7 @@ from msgspec import UNSET, Struct, UnsetType
 
 from grail.errors import GrailError
 from grail.page.api.balance_rows import make_reader
+from grail.page.api.failure_log import FailureLog
 from grail.page.api.pending import summarize_call, summarize_progress
 from grail.page.api.values import Amount, Input, WalletName, open_local_wallet
 from grail.payments.multipart.progress import CallProgress, find_progress_by_key
@@ -42,7 +43,7 @@ class Outcome(Struct):
     A call of several transactions has `paid_units` and `unsent_units`, as in the list of pending
     calls. It is `pending` until all are paid, and `partly_paid` if it was given up in between.
 
-    `failure` says why the web UI's latest request with this key failed, if the server still knows.
+    `failure` says why the web UI's latest request with this key failed, if it is a recent one.
     """
 
     state: OutcomeState
@@ -60,7 +61,7 @@ async def get_outcome(call: ApiCall, query: OutcomeQuery) -> Outcome:
     payer = session.faucet() if query.wallet is None else open_local_wallet(session, query.wallet)
     outcome = await _find_outcome(call, payer.script, query.key)
     if outcome.state not in ("running", "paid"):
-        outcome.failure = session.last_failures.get((payer.script, query.key)) or UNSET
+        outcome.failure = FailureLog(session.store, payer.script).find(query.key) or UNSET
     return outcome
 
 
@@ -71,9 +72,8 @@ def record_failure(call: ApiCall, body: object = None) -> Iterator[None]:
     if call.once is None or call.reader is None or wallet is None:
         yield
         return
-    failures = call.session.last_failures
-    call_id = open_local_wallet(call.session, wallet).script, call.once
-    failures.put(call_id, None)
+    failures = FailureLog(call.session.store, open_local_wallet(call.session, wallet).script)
+    failures.forget(call.once)
     try:
         yield
     except SignatureNeeded:
@@ -81,7 +81,7 @@ def record_failure(call: ApiCall, body: object = None) -> Iterator[None]:
     except GrailError as error:
         text = describe_error(error, call.reader)
         text.message = call.session.labels.named(text.message)
-        failures.put(call_id, text)
+        failures.record(call.once, text)
         raise
 
 

@@ -12,6 +12,7 @@ from grail.client.wallet import AsyncWallet
 from grail.draft.assembled import Assembled
 from grail.errors import LimitMissed, NodeError, Refused
 from grail.page.api.balance_rows import make_reader
+from grail.page.api.failure_log import FailureLog
 from grail.page.api.values import (
     Amount,
     Input,
@@ -241,7 +242,7 @@ def to_api_pending(
     if progress is not None and progress.is_partly_paid:
         texts = texts | PARTLY_PAID_STATUS_TEXTS
     status = texts[call.state].format(depth=depth)
-    failure = session.last_failures.get((script, call.key or ""))
+    failure = FailureLog(session.store, script).find(call.key or "")
     if failure is not None and call.state is CallState.PENDING:
         status += f" Its last attempt failed: {failure.message}"
     return Pending(
