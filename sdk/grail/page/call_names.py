@@ -1,8 +1,8 @@
-"""Names a call by what it did, for its app's activity and for lists of transactions."""
+"""Names a call by what it did, for its app's activity, lists of transactions and pending calls."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
 from grail.bitcoin.tx import Tx
@@ -13,13 +13,14 @@ from grail.client.chain.apps.main_versions import (
     find_main_version,
     iter_earlier_versions,
 )
+from grail.client.chain.apps.related_apps import load_description
 from grail.client.chain.exchanges.markets import build_current_market
 from grail.client.chain.find_app import find_app
 from grail.client.chain.history_reader import iter_actions_at
 from grail.client.chain.liquidity.providers import find_liquidity_actions
 from grail.client.chain.stolen_funds import is_theft
 from grail.client.chain.tracing.from_chain import list_actions_in_stage
-from grail.client.chain.transactions.summaries import THEFT, list_sender_calls
+from grail.client.chain.transactions.summaries import THEFT, list_calls_in_stages
 from grail.client.overview.exchange import format_ticker
 from grail.client.overview.units import ViewUnits
 from grail.client.results.app_history import AppEvent
@@ -30,13 +31,18 @@ from grail.contract.language.liquidity_actions import LiquidityActions
 from grail.display.key_figures import format_label
 from grail.errors import GrailError
 from grail.payments.session import Session
-from grail.wallet.tx_stages import list_stages
+from grail.protocol.charms.app import Contract
+from grail.protocol.charms.stages import TxStage
+from grail.wallet.tx_stages import list_accepted_stages, list_stages
 
 BUY = "Buy"
 SELL = "Sell"
 ADD = "Add liquidity"
 REMOVE = "Remove liquidity"
 COLLECT = "Collect fees"
+
+_Calls = Sequence[tuple[str, str]]
+"""The name of the app, and the action, of each of the sender's calls."""
 
 _Sizes = tuple[int | None, int | None]
 """A position's size before and after a call, or None where that is unknown."""
@@ -67,30 +73,61 @@ async def name_transaction(session: Session, tx: Tx) -> str:
     """Return a name such as `POOL: Sell BTC`, as in the app's activity; "" if it calls no app."""
     if is_theft(session, tx):
         return THEFT
-    calls = list_sender_calls(session, tx)
-    if len(calls) == 1 and (name := await _name_only_call(session, tx, calls[0][1])):
-        return f"{calls[0][0]}: {name}"
+    stages = list_accepted_stages(session.ledger, tx)
+    calls = list_calls_in_stages(session, stages)
+    if contract := _find_only_called_app(session, stages, calls):
+        with suppress(GrailError):  # the transaction then keeps the name of its action
+            if name := _name_exchange_stage(await find_app(session, contract), stages[0]):
+                return f"{calls[0][0]}: {name}"
+    return _join_calls(calls)
+
+
+def name_own_transaction(session: Session, tx: Tx) -> str:
+    """Return the name that `name_transaction` will give to a local wallet's unsent transaction.
+
+    This trusts the spell, and asks neither the node nor the operators, which may be down. The name
+    is "" for a deploy, whose app has no name yet, and if the node has lost a parent.
+    """
+    ledger = session.ledger
+    if ledger.absent(txin.outpoint.txid for txin in tx.inputs):
+        return ""
+    stages = list_stages(ledger, tx)
+    calls = list_calls_in_stages(session, stages)
+    if any(action == DEPLOY for _, action in calls):
+        return ""
+    if contract := _find_only_called_app(session, stages, calls):
+        with suppress(GrailError):
+            description = load_description(session, contract)
+            app = description and AsyncDeployedApp(session, description, contract)
+            if app and (name := _name_exchange_stage(app, stages[0])):
+                return f"{calls[0][0]}: {name}"
+    return _join_calls(calls)
+
+
+def _join_calls(calls: _Calls) -> str:
     return ", ".join(f"{app_name}: {format_label(action)}" for app_name, action in calls)
 
 
-async def _name_only_call(session: Session, tx: Tx, action: str) -> str:
-    stages = list_stages(session.ledger, tx)
-    if len(stages) != 1 or action == DEPLOY:
-        return ""
+def _find_only_called_app(
+    session: Session, stages: Sequence[TxStage], calls: _Calls
+) -> Contract | None:
+    """Return the app of the sender's call, if there is only one, and it is not a deploy."""
+    if len(stages) != 1 or len(calls) != 1 or (action := calls[0][1]) == DEPLOY:
+        return None
     actions = list_actions_in_stage(session, stages[0])
     contracts = [contract for contract, name in actions if name == action]
-    if len(contracts) != 1:
+    return contracts[0] if len(contracts) == 1 else None
+
+
+def _name_exchange_stage(app: AsyncDeployedApp, stage: TxStage) -> str:
+    version = find_main_version(stage, app.contract)
+    if app.description.trades is None or version is None:
         return ""
-    with suppress(GrailError):  # the transaction then keeps the name of its action
-        app = await find_app(session, contracts[0])
-        version = find_main_version(stages[0], app.contract)
-        if app.description.trades is None or version is None:
-            return ""
-        names = [*build_current_market(app).tokens.values()]
-        units = ViewUnits(session.labels, names)
-        tickers = {name: format_ticker(units.of(name)) for name in names}
-        for event in iter_actions_at(app, [version]):
-            return name_exchange_call(app, version, event, tickers)
+    names = [*build_current_market(app).tokens.values()]
+    units = ViewUnits(app.session.labels, names)
+    tickers = {name: format_ticker(units.of(name)) for name in names}
+    for event in iter_actions_at(app, [version]):
+        return name_exchange_call(app, version, event, tickers)
     return ""
 
 

@@ -73,7 +73,7 @@ def test_a_payment_that_needs_the_coin_of_a_pending_call_says_that_it_cancels_it
     form = open_form(tab, "pay")
     form.locator("[name=to]").fill("alice")
     form.locator("[name=amount]").fill("5000")
-    expect(form).to_contain_text("This cancels bob's swap")
+    expect(form).to_contain_text("This cancels bob's “POOL: Sell TOK”")
     expect(form).not_to_contain_text("in addition to")
     form.get_by_role("button", name="Pay 5,000 sats").click()
     form.get_by_role("button", name="Send anyway").click()

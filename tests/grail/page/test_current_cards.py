@@ -230,7 +230,15 @@ def test_a_call_has_one_name_however_old_its_position_is(served, monkeypatch):
     for _ in range(app_view.ROWS_PER_PAGE):
         alice.use(pool.sell("USD", 10_000))
         net.mine()
-    alice.collect_fees(pool)
+    served.post("operators/operator-01/stop")
+    try:
+        with pytest.raises(QuorumNotReached):
+            alice.collect_fees(pool)
+    finally:
+        served.post("operators/operator-01/start")
+    [pending] = served.get("wallets/alice/pending")
+    assert "S: Collect fees" in pending["summary"]
+    served.post("retry", wallet="alice", **pending["retry"])
     alice.use(pool.buy(5_000))
     alice.remove_liquidity(pool, "50%")
 

@@ -135,7 +135,7 @@ def test_a_swap_beside_a_pending_call_says_that_it_is_a_new_one(served, tab):
     form = quote_swap(tab)
     expect(form.get_by_role("button", name="Swap 1,000 TOK as bob")).to_be_enabled()
     notices = tab.locator("#swap-notices")
-    expect(notices).to_contain_text("This is a new call, in addition to bob's swap")
+    expect(notices).to_contain_text("This is a new call, in addition to bob's “POOL: Sell TOK”")
     expect(notices).to_contain_text("finish it under Pending calls instead")
 
 

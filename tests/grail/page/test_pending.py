@@ -1,5 +1,6 @@
 """The API lists a wallet's pending calls, and retries or cancels only those that a request names."""
 
+import re
 import warnings
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -93,6 +94,45 @@ def test_a_retry_pays_once_and_an_equal_swap_after_it_is_a_second_one(served):
     served.net.mine(7)  # the outbox forgets a final transaction, but a stale page does not
     assert press(served, "retry", call)["earlier"]
     assert served.units("bob", "TOK") == 8_000
+
+
+def read_newest_name(served):
+    """Return the name of the newest transaction in bob's view."""
+    view = served.http.get(served.url + "wallets/bob").text
+    return re.search(r'class="action">.*?<a [^>]*>(.*?)</a>', view)[1]
+
+
+@pytest.mark.parametrize(
+    ("call", "name"),
+    [
+        (lambda bob, _: bob.swap("POOL", "TOK", 1_000), "POOL: Sell TOK"),
+        (lambda bob, fund: bob.use(fund.pledge(1_000)), "FUND: Pledge"),
+    ],
+    ids=["swap", "action"],
+)
+def test_a_pending_call_has_the_name_that_its_history_will_have(served, call, name):
+    with outage(served), pytest.raises(QuorumNotReached):
+        call(served.net.wallet("bob"), served.net.app("FUND"))
+    [pending] = list_pending(served).values()
+    assert f"“{name}”" in pending["summary"]
+    press(served, "retry", pending)
+    assert read_newest_name(served) == name
+
+
+def test_a_pending_call_in_stages_has_all_its_steps_and_their_sum(served):
+    net = served.net
+    with outage(served), pytest.raises(QuorumNotReached), net.wallet("bob").together() as t:  # noqa: PT012
+        bought = sum(t.swap("POOL", "TOK", units).gets["GOLD"] for units in (1_000, 2_000))
+        t.use(net.app("FUND").pledge(500))
+    [pending] = list_pending(served).values()
+    name = "POOL: Swap, POOL: Swap, FUND: Pledge"
+    assert f"“{name}”" in pending["summary"]
+    assert pending["summary"].endswith(f"(pays 3,500 TOK; gets {bought} GOLD)")
+    assert "pays 3,500 TOK" in served.http.get(served.url + "apps/POOL").text
+    card = served.post("card/cancel", wallet="bob", txid=pending["txid"])
+    assert ["cancels", pending["summary"]] in card["rows"]
+    assert press(served, "retry", pending)["gets"] == {"TOK": "-3500", "GOLD": str(bought)}
+    assert read_newest_name(served) == name
 
 
 def test_a_repeat_that_finishes_a_pending_call_does_not_claim_to_have_paid_nothing(served):

@@ -23,6 +23,7 @@ from grail.page.api.values import (
     open_payer,
     to_api_receipt,
 )
+from grail.page.call_names import name_own_transaction
 from grail.payments import pending_actions
 from grail.payments.balance_change import SATS, BalanceChange, Drafted
 from grail.payments.flow import NOBODY, flow_of
@@ -188,6 +189,8 @@ def summarize_call(session: Session, job: Outgoing, reader: Reader) -> str:
     flow = flow_of(job.psbt.tx, session.ledger, session.labels)
     owner = next(filter(None, map(session.labels.owners.get, job.accounts)), "")
     name = "cancellation" if job.what == CANCELLATION else job.what
+    if history_name := name_own_transaction(session, job.psbt.tx):
+        name = f"“{history_name}”"
     title = f"{owner}'s {name} {str(job.txid)[:8]}" if owner else f"{name} {str(job.txid)[:8]}"
     if flow is None or not owner:
         return title

@@ -72,22 +72,30 @@ def iter_main_versions(app: AppReader) -> Iterator[MainVersion]:
 
 
 def iter_earlier_versions(ledger: Ledger, version: MainVersion) -> Iterator[MainVersion]:
-    """Yield the versions before this one, the newest first."""
+    """Yield the versions before this one, the newest first. In a first stage, it may be unsent."""
+    if version.stage.index == 0:
+        return _iter_versions_from(ledger, version.contract, _find_previous_txid(version))
     return dropwhile(
         lambda other: other.txid == version.txid and other.stage.index >= version.stage.index,
         _iter_versions_from(ledger, version.contract, version.txid),
     )
 
 
-def _iter_versions_from(ledger: Ledger, contract: Contract, last: Txid) -> Iterator[MainVersion]:
-    nft = contract.nft
-    tx = ledger.ever_seen(last)
-    while tx is not None and (versions := list_main_versions(ledger, tx, contract)):
+def _iter_versions_from(
+    ledger: Ledger, contract: Contract, txid: Txid | None
+) -> Iterator[MainVersion]:
+    while txid is not None and (tx := ledger.ever_seen(txid)) is not None:
+        versions = list_main_versions(ledger, tx, contract)
         yield from reversed(versions)
-        first_stage = versions[0].stage
-        inputs = zip(first_stage.tx.inputs, first_stage.prevouts, strict=True)
-        spent = next((txin for txin, coin in inputs if kind_of(coin.charms.get(nft)) == 0), None)
-        tx = None if spent is None else ledger.ever_seen(spent.outpoint.txid)
+        txid = _find_previous_txid(versions[0]) if versions else None
+
+
+def _find_previous_txid(version: MainVersion) -> Txid | None:
+    """Return the txid of the main UTXO that a version's stage spends, or None for a deploy."""
+    nft = version.contract.nft
+    inputs = zip(version.stage.tx.inputs, version.stage.prevouts, strict=True)
+    spent = (txin for txin, coin in inputs if kind_of(coin.charms.get(nft)) == 0)
+    return next((txin.outpoint.txid for txin in spent), None)
 
 
 def rewind_app(session: Session, app: AppOnChain, version: MainVersion) -> AppOnChain:

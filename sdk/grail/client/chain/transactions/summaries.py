@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from contextlib import suppress
 
 from grail.bitcoin.tx import Tx
@@ -20,6 +21,7 @@ from grail.payments.flow import DEPOSIT, ORDER, VAULT, Flow, Outputs, Part, flow
 from grail.payments.records import CANCELLATION
 from grail.payments.session import Session
 from grail.protocol.charms.history import COINBASE
+from grail.protocol.charms.stages import TxStage
 from grail.storage.store import WALLETS
 from grail.wallet.account import Account
 from grail.wallet.names import DEPOSIT_OF
@@ -145,8 +147,13 @@ def _classify_payment(flow: Flow) -> str:
 
 def list_sender_calls(session: Session, tx: Tx) -> list[tuple[str, str]]:
     """Return the app and the action of the sender's own calls, but not of calls between apps."""
+    return list_calls_in_stages(session, list_accepted_stages(session.ledger, tx))
+
+
+def list_calls_in_stages(session: Session, stages: Iterable[TxStage]) -> list[tuple[str, str]]:
+    """As `list_sender_calls`, for stages that the caller trusts."""
     calls = []
-    for stage in list_accepted_stages(session.ledger, tx):
+    for stage in stages:
         caller_of = find_callers(session, stage)
         for contract, action in list_actions_in_stage(session, stage):
             if contract not in caller_of:
