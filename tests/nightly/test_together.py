@@ -25,6 +25,7 @@ JOBS = {
     "arbitrage": ("zoe", ["AB", "BC", "CA"]),
     "liquidation": ("yan", ["BANK", "DA"]),
     "leverage": ("bob", ["DA", "BANK"]),
+    "round_trip": ("bob", ["AB", "AB"]),
 }
 LOANS = 4 + scale_count(12)
 """One for each liquidation: two without a kill, and one for each step with a kill."""
@@ -52,6 +53,7 @@ def market():
 def test_kill_9_at_any_step_leaves_all_or_nothing_and_a_repeat_pays_once(market, kind):
     net, (wallet, names), loans = market.net, JOBS[kind], count(1)
     apps = [market[name] for name in names]
+    stage_count = names.count(names[0])
 
     def wish(once=None):
         named = {"once": once}
@@ -62,7 +64,7 @@ def test_kill_9_at_any_step_leaves_all_or_nothing_and_a_repeat_pays_once(market,
         return Wish(kind, wallet, named)
 
     def since(lengths):
-        """The new transactions of the apps, which must be the same for all."""
+        """The txid of each new action of an app, which must be the same for all apps."""
         for _ in range(2):  # the operators may finish one while the histories are read
             found = {
                 tuple(str(event.txid) for event in app.history()[length:])
@@ -93,11 +95,13 @@ def test_kill_9_at_any_step_leaves_all_or_nothing_and_a_repeat_pays_once(market,
             client.kill()
             if number % 2:
                 net.mine()
-            left["all" if since(lengths) else "nothing"] += 1
+            action_count = len(since(lengths))
+            assert action_count in (0, stage_count), step
+            left["all" if action_count else "nothing"] += 1
             client = Client(net.session.file, "kill_together_client.py")
             done = client.run(asked)["done"]
             net.mine()
-            assert since(lengths) == (done["txid"],), step
+            assert since(lengths) == (done["txid"],) * stage_count, step
             held.update(done["gets"])
             assert market.holds(wallet) == held, step
     finally:

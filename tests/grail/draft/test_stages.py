@@ -3,6 +3,7 @@
 
 from dataclasses import replace
 from random import Random
+from unittest.mock import patch
 
 import pytest
 
@@ -12,14 +13,18 @@ from grail.bitcoin.tx import Tx, TxIn
 from grail.client.chain.together.steps import plan_funded_transaction
 from grail.errors import InsufficientFunds, InvalidInput, Refused
 from grail.payments.checks import operators_rules
+from grail.payments.pending_calls import list_pending_calls
 from grail.protocol.charms import stage_format
 from grail.protocol.charms.app import Contract
+from grail.protocol.charms.spell import MARKER_VK, readable
 from grail.protocol.charms.stage_format import StageAction, StageLayout, StageList
 from grail.protocol.requests.evidence import SigningRequest
 from grail.thefts.attempt import _submit_theft_to_operators, poll_operators, vote_frame
 from grail.types import TxOut
 from grail.wallet.tx_stages import list_stages
 from grail_enclave import enclave
+from grail_enclave.rules.rule_results import Witnessed
+from grail_enclave.rules.signing_rules import RULES
 
 
 class Tickets(grail.Interface):
@@ -268,6 +273,48 @@ def test_G34_a_wallet_pays_nothing_unless_a_quorum_knows_stages(net, alice, mach
     assert "grail devnet upgrade" in caught.value.hint
     assert alice.balance() == before
     assert len(send(net, alice, machine.tick())) == 1
+
+
+def forget_stages(operator):
+    """Let an enclave deny stages, and refuse them, as one of 0.15.0 does."""
+    answer = operator.line.enclave.answer
+
+    def answer_without_stages(frame):
+        with patch.object(enclave, "STAGES", None):
+            return answer(frame)
+
+    def refuse_stages(rule):
+        def check(case):
+            if MARKER_VK in {app.vk for app in readable(case.got(Witnessed).tx).apps}:
+                raise Refused("BundleMissing", "the marker of stages has no bundle")
+            return rule.check(case)
+
+        return replace(rule, check=check)
+
+    operator.line.enclave.answer = answer_without_stages
+    operator.line.follow(tuple(refuse_stages(rule) if rule.applies else rule for rule in RULES))
+
+
+@pytest.mark.parametrize("old_count", [1, 2])
+def test_G34_a_mixed_roster_gets_stages_only_if_its_new_operators_are_a_quorum(old_count):
+    with grail.local(4, 3, proofs=False, automine=True) as net:
+        alice = net.wallet("alice")
+        machine = alice.deploy(Machine())
+        for operator in [*net.network.operators][:old_count]:
+            forget_stages(operator)
+        before = alice.balance()
+        if old_count == 1:
+            assert len(send(net, alice, machine.tick(), machine.tick())) == 2
+            assert machine.state.count == 2
+            votes = net.session.request_log.about(str(net.receipts[-1].txid)).votes
+            assert [vote == "yes" for _, vote in sorted(votes.items())] == [False, *[True] * 3]
+        else:
+            with pytest.raises(InvalidInput) as caught:
+                send(net, alice, machine.tick(), machine.tick())
+            assert "grail devnet upgrade" in caught.value.hint
+            assert (alice.balance(), machine.state.count) == (before, 0)
+            assert not list_pending_calls(net.session)
+        assert len(send(net, alice, machine.tick())) == 1
 
 
 def ask_operator(wallet, built):

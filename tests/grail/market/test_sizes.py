@@ -26,6 +26,14 @@ def deploy_apps(net):
     return alice, pool, alice.deploy(Box(token="A"))
 
 
+def send_in_stages(alice, pool, swaps):
+    with alice.together() as t:
+        for _ in range(swaps):
+            t.swap(pool, "A", 10**5)
+        t.add_liquidity(pool, "1_000_000 A")
+    return t.receipt
+
+
 def send_each_kind(alice, pool, box):
     return {
         "payment": alice.pay(10_000, "bob"),
@@ -34,6 +42,8 @@ def send_each_kind(alice, pool, box):
         "swap": alice.swap(pool, "A", 10**6),
         "deposit": alice.add_liquidity(pool, "1_000_000 A"),
         "order": alice.place(box, {"A": 10**6}, tip=1),
+        "two stages": send_in_stages(alice, pool, swaps=1),
+        "eight stages": send_in_stages(alice, pool, swaps=7),
     }
 
 

@@ -83,3 +83,10 @@ class Market:
             bought = t.use(self["DA"].swap(debt, a_to_b=False)).gets["D"]
             t.use(self["BANK"].borrow(debt, own + bought, price or self.fallen()))
         return t.receipt
+
+    def round_trip(self, wallet, **limits):
+        """Buy B, and sell a part of it to the same pool, which needs a second stage."""
+        with wallet.together(**limits) as t:
+            t.use(self["AB"].swap(10_000, a_to_b=True))
+            t.use(self["AB"].swap(4_000, a_to_b=False))
+        return t.receipt
