@@ -114,7 +114,7 @@ def proofs() -> None:
 
     def measure(what: str, call: Callable[[int], Any]) -> None:
         receipt = [call(n) for n in range(6)][-1]
-        cost = f"{median(seconds[-5:]):.2f} s, the first {seconds[-6]:.1f} s"
+        cost = f"{median(seconds[-5:]):.3f} s, the first {seconds[-6]:.1f} s"
         print(f"{what:26} {receipt.constraints:7,} constraints  {receipt.vsize} vB  {cost}")
         net.mine()
 
@@ -131,8 +131,9 @@ def proofs() -> None:
         measure("a write, capacity 4,095", lambda n: alice.use(small.write(n + 1)))
         measure("a private deposit", lambda n: alice.use(pool.deposit(alice.note(pool, n))))
         net.funds = 0
-        fresh = net.wallet("fresh")
-        measure("a private withdrawal", lambda n: fresh.use(pool.withdraw(alice.note(pool, n))))
+        # A wallet rejects a private call that pays an address again, so each gets a new wallet.
+        fresh = [net.wallet(f"fresh{n}") for n in range(6)]
+        measure("a private withdrawal", lambda n: fresh[n].use(pool.withdraw(alice.note(pool, n))))
 
 
 class Writer:
