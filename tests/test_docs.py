@@ -15,6 +15,8 @@ from grail.protocol.attestation import cbor
 ROOT = Path(__file__).resolve().parents[1]
 DOCS = ROOT / "docs"
 
+MAX_MANUAL_WORDS = 72_000
+
 
 def documented_tree() -> dict[str, tuple[str, ...]]:
     """The classes in the page's tree, each with the bases that its place and note name."""
@@ -104,6 +106,12 @@ def test_index_links_every_page() -> None:
     assert {"internals/README.md", "reference/python/README.md"} <= linked
     examples = {f"../examples/{path.name}" for path in (ROOT / "examples").glob("*.py")}
     assert examples <= linked
+
+
+def test_manual_stays_within_its_words() -> None:
+    pages = {*DOCS.rglob("*.md")} - {*DOCS.glob("internals/*"), *DOCS.glob("decisions/*")}
+    word_count = sum(len(page.read_text().split()) for page in pages)
+    assert word_count <= MAX_MANUAL_WORDS
 
 
 def test_index_of_decisions_links_each() -> None:

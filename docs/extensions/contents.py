@@ -120,6 +120,7 @@ TREES = {
             "audit",
             "charms",
             "benchmarks",
+            "old-releases",
             "dependencies",
             "../../ARCHITECTURE",
             "../../CONTRIBUTING",
