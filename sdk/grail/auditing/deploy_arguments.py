@@ -21,8 +21,8 @@ from grail.contract.datatypes.field_classes import FIELD_CLASSES
 from grail.contract.datatypes.maps.hashes import Note
 from grail.contract.datatypes.signed.keys import PublicKey
 from grail.contract.datatypes.values import NOBODY, OracleKey, Token
-from grail.display.amounts import AmountText
 from grail.errors import InvalidInput
+from grail.user_input.amount_text import AmountText
 
 
 class DeployArguments:

@@ -10,11 +10,12 @@ from typing import NamedTuple
 
 from grail.display.amounts import Denomination, amount
 from grail.markup import Html, card, join, tag
-from grail.user_input.number_formats import has_ambiguous_comma
 
 HASH = re.compile(r"[0-9a-f]{64}")
 
 ID = re.compile(r"(?:[tn]/)?([0-9a-f]{64})[/:][0-9a-f]{64}")
+
+_THOUSANDS_WITH_ONE_COMMA = re.compile(r"-?[0-9]{1,3},[0-9]{3}")
 
 _FIELDS_IN_PATH = re.compile(r"^[\w.]+|(?<=\])\.[\w.]+")
 
@@ -62,7 +63,7 @@ def format_decimal_figure(number: Fraction) -> str:
 
 def disambiguate_figure(text: str, number: float | Fraction) -> str:
     """Give a rounded number such as `1,500` two decimals, since calls reject it as ambiguous."""
-    return f"{float(number):,.2f}" if has_ambiguous_comma(text) else text
+    return f"{float(number):,.2f}" if _THOUSANDS_WITH_ONE_COMMA.fullmatch(text) else text
 
 
 class Figure(NamedTuple):

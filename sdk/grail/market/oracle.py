@@ -16,7 +16,8 @@ from grail.simulation.engine.arguments import SimulatedReader
 from grail.simulation.engine.prices import SimulatedPrices
 from grail.simulation.engine.world import Deployed
 from grail.simulation.wallet import SimulatedWallet
-from grail.user_input.amount_parser import MAX_PRICE_ROUNDING, make_price_scale
+from grail.user_input.amount_parser import MAX_PRICE_ROUNDING
+from grail.wallet.amount_reader import make_price_scale
 from grail.wallet.names import Labels
 
 _MIN_EXACT_VALUE = int(1 / MAX_PRICE_ROUNDING)

@@ -12,9 +12,9 @@ from fractions import Fraction
 from numbers import Number, Rational
 from typing import SupportsIndex
 
-from grail.display.amounts import AmountText, PriceText
 from grail.errors import InvalidInput, WrongArguments
 from grail.runtime import web_wording
+from grail.user_input.amount_text import AmountText, PriceText
 from grail.user_input.number_formats import (
     has_decimal_comma,
     read_typed_number,

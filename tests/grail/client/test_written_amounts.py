@@ -19,7 +19,7 @@ from grail import U64, AmountOf, Map, Owner, Token, action
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.display.amounts import BTC, Denomination
 from grail.errors import InvalidInput
-from grail.user_input.amount_parser import parse_price
+from grail.wallet.amount_reader import parse_price
 
 Dollars = Annotated[U64, AmountOf("usd")]
 Blocks = Annotated[U64, AmountOf(None)]
@@ -430,6 +430,13 @@ def test_amounts_of_zkbtc_and_prices_parse_back_exactly(first_sim, units):
     assert first_sim.parse_units(f"{units:_} sats of zkBTC") == units
     price = Denomination("USD", 6).format_number(10 * units)
     assert parse_price(first_sim.world.labels, f"{price} USD per ETH", None).value == units
+
+
+@pytest.mark.parametrize("base", ["100 ETH", "000 ETH", "100 units of ETH"])
+def test_a_price_for_several_tokens_is_rejected(first_sim, base):
+    """The base was read after a "1", so that "per 100 ETH" meant 1,100 ETH."""
+    with pytest.raises(InvalidInput):
+        parse_price(first_sim.world.labels, f"2200 USD per {base}", None)
 
 
 class Sale(grail.PooledApp):

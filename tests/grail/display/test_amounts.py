@@ -7,8 +7,12 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from grail.display.amounts import AmountText, Denomination, PriceScale, amount, unit
+from grail.display.amounts import Denomination, PriceScale, amount, unit
+from grail.display.key_figures import disambiguate_figure
 from grail.errors import InvalidInput
+from grail.user_input.amount_parser import parse_number
+from grail.user_input.amount_text import AmountText
+from grail.user_input.number_formats import has_ambiguous_comma
 
 USD = Denomination("USD", 6)
 
@@ -19,7 +23,7 @@ def test_an_amount_parses_back_to_its_units():
         token = Denomination("TOK", random.randrange(13))
         units = random.getrandbits(random.randrange(65)) * random.choice((1, -1, 1_000))
         number = AmountText.from_text(amount(units, token)).number
-        assert token.parse_number(number) == units
+        assert parse_number(number, token) == units
         assert Decimal(number.replace(",", "")).scaleb(token.decimals) == units
         assert ("." in number) == bool(token.decimals)
 
@@ -42,7 +46,15 @@ def test_an_amount_parses_back_to_its_units():
 )
 def test_an_ambiguous_or_inexact_number_is_rejected(text):
     with pytest.raises(InvalidInput):
-        USD.parse_number(text)
+        parse_number(text, USD)
+
+
+@pytest.mark.parametrize("number", [0, 999, 1_000, -1_500, 1_500.5, 999_999, 1_000_000])
+def test_a_figure_gets_decimals_only_if_the_parser_would_reject_it(number):
+    text = f"{number:,}"
+    figure = disambiguate_figure(text, number)
+    assert parse_number(figure, USD) == number * USD.scale
+    assert (figure != text) == has_ambiguous_comma(text)
 
 
 def test_a_plain_name_has_no_decimals():
@@ -68,15 +80,15 @@ def test_a_typed_amount_has_its_value_unless_its_comma_may_separate_thousands(
     assert AmountText.from_text(f"{number} USD") == AmountText(number, "USD")
     if marks[-1] == "," and 0 < integer < 1_000 and len(fraction) == 3:
         with pytest.raises(InvalidInput):
-            USD.parse_number(number)
+            parse_number(number, USD)
     else:
-        assert USD.parse_number(number) == Decimal(f"{integer}.{fraction}").scaleb(6)
+        assert parse_number(number, USD) == Decimal(f"{integer}.{fraction}").scaleb(6)
 
 
 @pytest.mark.parametrize("text", ["5e-05 BTC", "0.00005BTC", "₿0.00005", "0,00005 ₿", ",00005 BTC"])
 def test_bitcoin_is_read_as_people_and_python_write_it(text):
     written = AmountText.from_text(text)
-    assert (Denomination("BTC", 8).parse_number(written.number), written.unit) == (5_000, "BTC")
+    assert (parse_number(written.number, Denomination("BTC", 8)), written.unit) == (5_000, "BTC")
 
 
 @pytest.mark.parametrize("text", ["20k", "1e6", "1E-6", "0xFF", "1 000", "1.2E+11 USD", "₿"])
@@ -86,10 +98,10 @@ def test_a_letter_in_a_number_is_not_a_token(text):
 
 def test_a_comma_separates_thousands_of_a_token_without_decimals():
     gold = Denomination("GOLD", 0)
-    assert gold.parse_number("1,500") == 1_500
+    assert parse_number("1,500", gold) == 1_500
     for text in "1,5", "1,00", "0,500", "1 000,000":
         with pytest.raises(InvalidInput):
-            gold.parse_number(text)
+            parse_number(text, gold)
 
 
 @pytest.mark.parametrize("name", ["1INCH", "100USD", "e-5x", "3Crv"])

@@ -15,8 +15,8 @@ from grail.apps.pool.rules import Pool
 from grail.client.arguments.call_options import read_slippage
 from grail.commands.amounts import split_token_amount
 from grail.errors import InvalidInput, Refused
-from grail.user_input.amount_parser import parse_exchange_rate, parse_price
 from grail.user_input.quantities import whole
+from grail.wallet.amount_reader import parse_exchange_rate, parse_price
 
 pytestmark = pytest.mark.filterwarnings("error::UserWarning")
 

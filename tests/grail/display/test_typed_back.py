@@ -12,7 +12,7 @@ import grail
 from grail import U64, AmountOf, Map, OracleKey, Owner, Price, PriceOf, Token, action
 from grail.contract.datatypes.abi import composites, scalars
 from grail.errors import InvalidInput
-from grail.user_input.amount_parser import parse_price
+from grail.wallet.amount_reader import parse_price
 
 Dollars = Annotated[U64, AmountOf("usd")]
 

@@ -6,6 +6,7 @@ from hypothesis import strategies as st
 
 from grail.display.amounts import Denomination
 from grail.errors import InvalidInput
+from grail.user_input.amount_parser import parse_number
 from grail.web.typed_fields import resolve_typed_fields
 
 
@@ -18,7 +19,7 @@ def test_a_printed_amount_can_be_typed_back_in(units, decimals, has_unit):
     token = Denomination("USD", decimals)
     text = token.format_number(units) + " USD" * has_unit
     number, unit = read(text, unit="USD", decimals=decimals).split()
-    assert (token.parse_number(number), unit) == (units, "USD")
+    assert (parse_number(number, token), unit) == (units, "USD")
 
 
 @pytest.mark.parametrize(

@@ -22,12 +22,14 @@ from grail.contract.datatypes.abi.composites import ListOf
 from grail.contract.datatypes.abi.defined import OptionalType, RecordType
 from grail.contract.datatypes.abi.scalars import TOKEN, U64, Integer
 from grail.contract.datatypes.abi.types import AbiType, join_path, prefix_errors
-from grail.display.amounts import BTC, SATS_DENOMINATION, AmountText, Denomination
+from grail.display.amounts import BTC, SATS_DENOMINATION, Denomination
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import App
-from grail.user_input.amount_parser import Asset, explain_bare_number, parse_amount
+from grail.user_input.amount_parser import explain_bare_number
+from grail.user_input.amount_text import AmountText
 from grail.user_input.number_formats import has_decimal_comma
 from grail.user_input.quantities import whole
+from grail.wallet.amount_reader import Asset, parse_amount
 from grail.wallet.names import Labels
 
 TokenLister = Callable[[Iterable[int]], Collection[App]]

@@ -31,17 +31,18 @@ from grail.contract.datatypes.abi.composites import ListOf
 from grail.contract.datatypes.abi.defined import RecordType
 from grail.contract.datatypes.abi.scalars import APP, TOKEN
 from grail.contract.datatypes.abi.types import AbiType, Leaf, join_path, prefix_errors
-from grail.display.amounts import AmountText, Denomination
+from grail.display.amounts import Denomination
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import App
-from grail.user_input.amount_parser import (
+from grail.user_input.amount_text import AmountText
+from grail.wallet.amount_formatter import SHARES, Declarations, collect_token_numbers
+from grail.wallet.amount_reader import (
     Asset,
     list_meant_assets,
     parse_amount,
     parse_pair_price,
     parse_price,
 )
-from grail.wallet.amount_formatter import SHARES, Declarations, collect_token_numbers
 from grail.wallet.names import Labels
 
 

@@ -53,7 +53,6 @@ from grail.contract.datatypes.abi.types import AbiType, prefix_errors
 from grail.contract.datatypes.maps.hashes import Note
 from grail.contract.datatypes.maps.journal import Column
 from grail.contract.datatypes.values import NOBODY
-from grail.display.amounts import AmountText
 from grail.display.hidden_fields import Hidden
 from grail.errors import InvalidInput
 from grail.protocol.charms import app as charms
@@ -61,9 +60,10 @@ from grail.protocol.charms.app import App, Contract, script_fe
 from grail.protocol.charms.public_inputs import MAX_ROWS
 from grail.runtime.web_wording import advice
 from grail.types import OutPoint
-from grail.user_input.amount_parser import parse_amount
+from grail.user_input.amount_text import AmountText
 from grail.user_input.quantities import MAX
 from grail.wallet.amount_formatter import Declarations
+from grail.wallet.amount_reader import parse_amount
 from grail.wallet.coins import Coin
 from grail.wallet.named_values import OwnerName
 from grail.wallet.names import Labels

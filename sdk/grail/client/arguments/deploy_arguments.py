@@ -30,7 +30,6 @@ from grail.contract.language.settings import get_first_price_names, get_locked_s
 from grail.contract.pooled_app import PooledApp
 from grail.errors import InvalidInput
 from grail.runtime.code_origin import Origin, find_origin
-from grail.user_input.amount_parser import parse_amount
 from grail.user_input.basis_points import (
     PER_WHOLE,
     is_percentage,
@@ -40,6 +39,7 @@ from grail.user_input.basis_points import (
 from grail.user_input.quantities import split_amount
 from grail.user_input.short_repr import as_given
 from grail.wallet.amount_formatter import SHARES
+from grail.wallet.amount_reader import parse_amount
 from grail.wallet.token_decimals import check_decimals, read_supply_units
 
 DEPLOY_OPTIONS = frozenset({"name", "decimals", "keys", "fee_rate", "fee_limit", "once"})

@@ -17,9 +17,9 @@ from grail.draft.escrow import (
 from grail.errors import InvalidInput, WrongArguments
 from grail.protocol.charms.app import App
 from grail.types import OutPoint
-from grail.user_input.amount_parser import Asset, convert_amount, parse_amount
 from grail.user_input.quantities import reject_decimal, split_amount, whole
 from grail.user_input.short_repr import as_given
+from grail.wallet.amount_reader import Asset, convert_amount, parse_amount
 
 LIMIT = "least"
 """Name of the field with the minimum that the owner of an order accepts."""

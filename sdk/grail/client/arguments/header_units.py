@@ -6,16 +6,13 @@ import re
 from collections.abc import Collection, Iterator
 
 from grail.client.lists.entries import NumberColumn
-from grail.display.amounts import BTC, AmountText
+from grail.display.amounts import BTC
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import App
-from grail.user_input.amount_parser import (
-    BITCOIN_UNITS,
-    OTHER_BITCOIN_UNITS,
-    ParsedAmount,
-    parse_amount,
-)
+from grail.user_input.amount_parser import BITCOIN_UNITS, OTHER_BITCOIN_UNITS
+from grail.user_input.amount_text import AmountText
 from grail.user_input.short_repr import as_given
+from grail.wallet.amount_reader import ParsedAmount, parse_amount
 from grail.wallet.names import Labels
 
 _WORD = re.compile(r"(?:zk|[mu])BTC|[A-Z]?[a-z]+|[A-Z][A-Z0-9]*(?![a-z])")

@@ -6,13 +6,11 @@ from collections.abc import Callable, Collection, Mapping
 
 from grail.client.arguments.amount_checks import iter_number_cells
 from grail.contract.datatypes.abi.types import AbiType, prefix_errors
-from grail.display.amounts import BTC, AmountText, PriceScale
+from grail.display.amounts import BTC, PriceScale
 from grail.protocol.charms.app import App
-from grail.user_input.amount_parser import (
-    Asset,
-    explain_bare_number,
-    parse_amount,
-)
+from grail.user_input.amount_parser import explain_bare_number
+from grail.user_input.amount_text import AmountText
+from grail.wallet.amount_reader import Asset, parse_amount
 from grail.wallet.names import Labels
 
 AssetLister = Callable[[str], Collection[Asset]]

@@ -43,12 +43,6 @@ from grail.display.amounts import (
 from grail.draft.fee_limit import FeeLimit
 from grail.errors import InvalidInput, WrongArguments
 from grail.protocol.charms.app import App, Contract
-from grail.user_input.amount_parser import (
-    convert_amount,
-    parse_amount,
-    read_units,
-    reject_missing_unit,
-)
 from grail.user_input.quantities import (
     MAX,
     SLIPPAGE,
@@ -58,6 +52,7 @@ from grail.user_input.quantities import (
     reject_decimal,
     split_amount,
 )
+from grail.wallet.amount_reader import convert_amount, parse_amount, read_units, reject_missing_unit
 from grail.wallet.names import Labels, Pool, Token
 
 SWAP_EXAMPLE = 'swap(pool, "A", 1_000), or buy=1_000 for the amount'

@@ -13,7 +13,7 @@ from grail.client.guards.leaf_values import iter_input_leaves, replace_input_lea
 from grail.display.amounts import amount
 from grail.errors import GrailError, InvalidInput
 from grail.protocol.charms.app import App
-from grail.user_input.amount_parser import Asset
+from grail.wallet.amount_reader import Asset
 from grail.wallet.names import Labels
 
 Move = tuple[Asset, str, int]

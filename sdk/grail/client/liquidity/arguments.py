@@ -20,15 +20,15 @@ from grail.errors import (
     WrongArguments,
 )
 from grail.protocol.charms.app import App
-from grail.user_input.amount_parser import (
-    convert_amount,
-    parse_amount,
-    parse_exchange_rate,
-    read_amount_text,
-)
 from grail.user_input.basis_points import PER_WHOLE, is_percentage, read_basis_points
 from grail.user_input.quantities import is_max_word, split_amount, whole
 from grail.user_input.short_repr import as_given
+from grail.wallet.amount_reader import (
+    convert_amount,
+    find_price_token,
+    parse_amount,
+    parse_exchange_rate,
+)
 
 Prices = tuple[str | None, str | None] | str | None
 Position = LiquidityPosition | int | None
@@ -165,8 +165,7 @@ def read_range(provider: Provider, prices: Any) -> tuple[tuple[int, ...], PriceD
             'an open end, or prices="full"',
         )
     rates = [parse_exchange_rate(provider.labels, text, *market.pair) for text in texts]
-    unit = replace(read_amount_text(texts[0].partition(" per ")[0]), number="1")
-    is_flipped = parse_amount(provider.labels, unit, market.pair).token == market.pair[0]
+    is_flipped = find_price_token(provider.labels, texts[0], market.pair) == market.pair[0]
     open_ends = [math.inf if (ends[1] is None) != is_flipped else 0.0] if None in ends else []
     direction = replace(direction, is_flipped=is_flipped)
     low, high = sorted([*map(float, rates), *open_ends])

@@ -21,10 +21,10 @@ from grail.client.liquidity.terms import ADD, MAX_SHRINKAGE, LiquidityTerms, Req
 from grail.display import amount
 from grail.display.amounts import Denomination
 from grail.errors import InvalidInput
-from grail.user_input.amount_parser import convert_amount
 from grail.user_input.basis_points import PER_WHOLE
 from grail.user_input.quantities import SLIPPAGE, at_least, is_max_word
 from grail.user_input.short_repr import as_given
+from grail.wallet.amount_reader import convert_amount
 
 NEW_QUOTE_HINT = "make a new quote, or allow a worse result with slippage="
 

@@ -8,8 +8,8 @@ from __future__ import annotations
 from grail.apps.pool.quotes import PoolPort
 from grail.client.liquidity.terms import ADD, COLLECT, Request
 from grail.errors import InvalidInput
-from grail.user_input.amount_parser import convert_amount
 from grail.user_input.quantities import MAX, is_max_word, whole
+from grail.wallet.amount_reader import convert_amount
 from grail.wallet.names import Labels
 
 OLD_SLIPPAGE = 1_000

@@ -22,8 +22,8 @@ from grail.client.lists.schema import RowSchema
 from grail.client.maps.views import Read
 from grail.contract.datatypes.abi.scalars import TOKEN, U64
 from grail.contract.datatypes.maps.journal import Column
-from grail.display.amounts import AmountText
 from grail.errors import InvalidInput
+from grail.user_input.amount_text import AmountText
 from grail.user_input.number_formats import (
     DECIMAL_MARKS,
     UNREADABLE,

@@ -10,8 +10,8 @@ from grail.contract.compiled.description import Method
 from grail.contract.datatypes.abi.scalars import BYTES32, Integer
 from grail.contract.datatypes.abi.types import AbiType
 from grail.errors import InvalidInput
-from grail.user_input.amount_parser import Asset
 from grail.user_input.quantities import is_max_word
+from grail.wallet.amount_reader import Asset
 
 
 @dataclass(frozen=True)

@@ -11,7 +11,7 @@ from grail.client.guards.moved_tokens import Move
 from grail.contract.language.failed_operation import get_difference
 from grail.display.amounts import replace_hint
 from grail.errors import GrailError, InsufficientFunds, InvalidInput, Unsatisfied
-from grail.user_input.amount_parser import Asset
+from grail.wallet.amount_reader import Asset
 from grail.wallet.coins import get_shortfall
 
 _NUMBER = re.compile(r"\d[\d,.]*")

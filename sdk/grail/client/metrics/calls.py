@@ -15,11 +15,11 @@ from grail.client.prices.declarations import Pair
 from grail.contract.datatypes.abi.composites import GuardedCoinsType
 from grail.contract.datatypes.abi.types import prefix_errors
 from grail.contract.execution.price import SignedPrice
-from grail.display.amounts import AmountText
 from grail.errors import InvalidInput, WrongArguments
-from grail.user_input.amount_parser import parse_amount
+from grail.user_input.amount_text import AmountText
 from grail.user_input.short_repr import as_given
 from grail.wallet.amount_formatter import SHARES
+from grail.wallet.amount_reader import parse_amount
 
 
 def call_metric(

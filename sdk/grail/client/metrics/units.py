@@ -11,7 +11,7 @@ from typing import NamedTuple
 from grail.client.arguments.amount_tokens import AmountTokens
 from grail.client.prices.declarations import Pair
 from grail.display.amounts import BTC, SATS_DENOMINATION, Denomination, Denominations, PriceScale
-from grail.user_input.amount_parser import make_price_scale
+from grail.wallet.amount_reader import make_price_scale
 
 
 class MetricUnit(NamedTuple):

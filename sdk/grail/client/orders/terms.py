@@ -20,9 +20,9 @@ from grail.draft.escrow import DEFAULT_RECOVERY_DELAY, SERVICE_MARGIN, check_del
 from grail.errors import GrailError, InvalidInput, LimitMissed, Refused, WrongArguments
 from grail.payments.prepared_call import PreparedCall
 from grail.protocol.charms.app import App
-from grail.user_input.amount_parser import find_price_token, parse_exchange_rate, read_units
 from grail.user_input.quantities import MAX, is_max_word, limit, split_amount
 from grail.user_input.short_repr import as_given
+from grail.wallet.amount_reader import find_price_token, parse_exchange_rate, read_units
 from grail.wallet.names import Labels
 from grail.wire import read
 

@@ -19,13 +19,14 @@ from grail.contract.datatypes.abi.defined import OptionalType, RecordType
 from grail.contract.datatypes.abi.scalars import APP, TOKEN, Integer
 from grail.contract.datatypes.abi.types import AbiType, join_path, prefix_errors
 from grail.contract.datatypes.maps.journal import MapShape
-from grail.display.amounts import AmountText, PriceScale, PriceText
+from grail.display.amounts import PriceScale
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import App
 from grail.storage.store import MemoryStore
-from grail.user_input.amount_parser import make_price_scale, parse_amount, parse_pair_price
+from grail.user_input.amount_text import AmountText, PriceText
 from grail.user_input.quantities import split_amount, split_price
 from grail.wallet.amount_formatter import SHARES, Declarations
+from grail.wallet.amount_reader import make_price_scale, parse_amount, parse_pair_price
 from grail.wallet.names import Labels
 
 _NEW_TOKEN = App("t", b"the new token".ljust(32), bytes(32))

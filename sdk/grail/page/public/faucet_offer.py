@@ -10,9 +10,10 @@ from grail.errors import InvalidInput
 from grail.page.api.values import open_local_wallet
 from grail.payments.session import Session
 from grail.protocol.charms.app import App
-from grail.user_input.amount_parser import parse_amount, read_amount_text
+from grail.user_input.amount_parser import read_amount_text
 from grail.user_input.short_repr import as_given
 from grail.wallet.account import Account, WatchOnlyAccount, check_name
+from grail.wallet.amount_reader import parse_amount
 from grail.wallet.names import Labels
 
 MIN_FAUCET_SATS = 1_000

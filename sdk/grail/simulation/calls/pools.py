@@ -32,9 +32,9 @@ from grail.simulation.reading.markets import (
     plan_quoted_trade,
 )
 from grail.simulation.receipts import SimulatedPayment
-from grail.user_input.amount_parser import read_units
 from grail.user_input.basis_points import read_basis_points
 from grail.user_input.quantities import MAX
+from grail.wallet.amount_reader import read_units
 
 
 class SimulatedOpened(SimulatedPayment, Opened):

@@ -50,9 +50,9 @@ from grail.simulation.engine.once import pay_once
 from grail.simulation.engine.world import ADDRESS_PREFIX, SATS_NUMBER, Deposited, World
 from grail.simulation.receipts import SimulatedPayment
 from grail.types import OutPoint, Txid, TxOut, XOnlyKey
-from grail.user_input.amount_parser import convert_amount, read_units
 from grail.user_input.quantities import MAX, is_max_word, whole
 from grail.wallet import fee_rates
+from grail.wallet.amount_reader import convert_amount, read_units
 from grail.wallet.coins import Coin
 from grail.wallet.names import DEPOSIT_OF
 

@@ -49,11 +49,11 @@ from grail.simulation.forks.source import ForkSource
 from grail.storage.store import MemoryStore
 from grail.types import OutPoint
 from grail.user_input import name_checks, pasted_text, short_repr
-from grail.user_input.amount_parser import convert_amount
 from grail.user_input.quantities import advice, whole
 from grail.wallet import coins
 from grail.wallet.account import Account
 from grail.wallet.amount_formatter import Declarations
+from grail.wallet.amount_reader import convert_amount
 from grail.wallet.names import Labels
 from grail.wallet.oracle_cache import OracleCache
 from grail.wallet.payee import LONGEST_NAME, format_ethereum_hint, parse_address

@@ -12,10 +12,10 @@ from typing import Any, NamedTuple
 from grail.client.prices.declarations import has_number_price
 from grail.contract.datatypes.abi.scalars import APP, BOOL, I64, TOKEN, U64, U128
 from grail.contract.datatypes.abi.types import AbiType
-from grail.display.amounts import AmountText
 from grail.errors import InvalidInput
 from grail.simulation.engine.world import Deployed, World
-from grail.user_input.amount_parser import parse_amount
+from grail.user_input.amount_text import AmountText
+from grail.wallet.amount_reader import parse_amount
 
 INTEGER_TYPES = U64, U128, I64
 

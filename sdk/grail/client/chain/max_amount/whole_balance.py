@@ -24,7 +24,7 @@ from grail.payments.coin_selection import protect_payments, select_funding
 from grail.payments.hints import WAIT_FOR_BLOCK_HINT
 from grail.payments.operation import CoinPolicy
 from grail.payments.send import Payer
-from grail.user_input.amount_parser import Asset
+from grail.wallet.amount_reader import Asset
 from grail.wallet.coins import WAIT, Coin
 
 QUOTE_INTENT = b"quote"

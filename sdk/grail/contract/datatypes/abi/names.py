@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any, Protocol
 
 from grail.contract.datatypes.abi.author_classes import NO_CLASSES, AuthorClasses
-from grail.display.amounts import AmountText
+from grail.user_input.amount_text import AmountText
 
 NameLookup = Callable[[str, int], str]
 """Returns the name of an id, given its type's name and its number; or an empty text."""

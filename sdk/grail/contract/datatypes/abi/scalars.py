@@ -15,9 +15,9 @@ from grail.contract.datatypes.abi import defined
 from grail.contract.datatypes.abi.names import NameLookup, Names, Resolver, name_adapted_exchange
 from grail.contract.datatypes.abi.types import ID_BITS, Kind, Scalar
 from grail.contract.language.texts import MAX_LONG_TEXT, MAX_TEXT, text_number, text_of
-from grail.display.amounts import AmountText, PriceText
 from grail.errors import InvalidInput
 from grail.runtime import web_wording
+from grail.user_input.amount_text import AmountText, PriceText
 from grail.user_input.number_formats import is_exact_json_integer, is_huge_number
 from grail.user_input.pasted_text import joined, pasted
 from grail.user_input.quantities import TOO_LARGE_HINT, advice, split_amount, split_price, whole
