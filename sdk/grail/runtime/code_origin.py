@@ -42,13 +42,15 @@ LANGUAGE = Origin.COMPILER, Origin.CIRCUITS
 SDK = *LANGUAGE, Origin.PROTOCOL, Origin.VERIFIER, Origin.NETWORK, Origin.OTHER_SDK
 OURS = *SDK, Origin.SHIPPED_APP
 
+_GALLERY_PACKAGE = "grail.examples"
+
 _OUR_PACKAGES = {
     "grail.apps": Origin.SHIPPED_APP,
     "grail.auditing": Origin.COMPILER,  # its frames and values stand in for the compiler's
     "grail.client": Origin.NETWORK,
     "grail.connection": Origin.NETWORK,
     "grail.contract": Origin.COMPILER,
-    "grail.examples": Origin.AUTHOR,  # the gallery must mean what a user's copy of it means
+    _GALLERY_PACKAGE: Origin.AUTHOR,  # the gallery must mean what a user's copy of it means
     "grail.protocol": Origin.PROTOCOL,
     "grail.verification": Origin.VERIFIER,
     "grail.zk": Origin.CIRCUITS,
@@ -114,6 +116,11 @@ def is_sdk_with_io(module: str) -> bool:
 def is_simulator_module(module: str | None) -> bool:
     """Return whether a module is in the part of the compiler that runs methods as plain Python."""
     return (module or "").startswith(f"{_SIMULATOR_PACKAGE}.")
+
+
+def is_gallery_module(module: str) -> bool:
+    """Return whether a module counts as an author's, although each installation of ours has it."""
+    return f"{module}.".startswith(f"{_GALLERY_PACKAGE}.")
 
 
 def is_simulated_operator(function: FunctionType) -> bool:

@@ -21,7 +21,7 @@ from grail import browser
 from grail.calls.user_warnings import redirect_warnings
 from grail.contract.execution.plain.edits import RulesWarning
 from grail.display import notebook
-from grail.runtime.code_origin import Origin, find_origin
+from grail.runtime.code_origin import Origin, find_origin, is_gallery_module
 
 MAX_LOADED_FUNCTIONS = 8
 
@@ -75,7 +75,7 @@ def _find_user_modules() -> dict[ModuleType, Path]:
     for name, module in [*sys.modules.items()]:
         file = getattr(module, "__dict__", {}).get("__file__")
         is_source = isinstance(module, ModuleType) and isinstance(file, str) and file[-3:] == ".py"
-        if not is_source or module.__name__ != name or name.startswith("grail.examples"):
+        if not is_source or module.__name__ != name or is_gallery_module(name):
             continue
         if find_origin(name, file) is Origin.AUTHOR:
             modules[module] = Path(str(file))

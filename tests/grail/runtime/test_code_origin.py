@@ -52,8 +52,6 @@ OTHER_PURPOSES = {
     "commands/shared_options.py": {"grail.connection.connection"},
     "contract/datatypes/declarations/type_hints.py": {"grail"},
     "verification/objects.py": {"grail"},
-    # The gallery counts as an author's code, but every worker can import it.
-    "studies/workers.py": {"grail.examples"},
 }
 
 
