@@ -33,6 +33,7 @@ from grail.contract.circuits.action_spec import FieldType, Kind
 from grail.contract.datatypes.composites.packed import (
     is_structured_type,
     iter_nested_types,
+    iter_record_classes,
 )
 from grail.contract.datatypes.declarations.app_values import offers_swaps
 from grail.contract.datatypes.declarations.list_parameters import (
@@ -161,8 +162,7 @@ class Layout:
     def message_records(self) -> list[Any]:
         """The author's classes of the signed messages that the app takes, and of their records."""
         forms = (type_.form for type_ in self._types if isinstance(type_, messages.MessageType))
-        records = (getattr(form, "RECORD", None) for form in iter_nested_types(forms))
-        return [record for record in records if record not in (None, tuple)]
+        return [record for record in iter_record_classes(forms) if record is not tuple]
 
     @cached_property
     def enums(self) -> frozenset[type]:

@@ -259,7 +259,7 @@ _POST_INIT_HINT = "only check the parts in __post_init__, and compute others in 
 
 def validate_initial_value(value: Packed | PlainPacked) -> None:
     """Run each `__post_init__` of a field that the deployer gives, as for an argument."""
-    if any(hasattr(record, "__post_init__") for record in _iter_record_classes([value.form])):
+    if any(hasattr(record, "__post_init__") for record in iter_record_classes([value.form])):
         check_record_constructors([value.form])
         unpack_value(value, is_argument=True)
 
@@ -464,7 +464,7 @@ def iter_nested_types(types: Iterable[Any]) -> Iterator[Any]:
             yield from iter_nested_types(type_.PARTS.values())
 
 
-def _iter_record_classes(types: Iterable[Any]) -> Iterator[Any]:
+def iter_record_classes(types: Iterable[Any]) -> Iterator[Any]:
     """Yield the author's class of each record among these types, at any depth."""
     for type_ in iter_nested_types(types):
         if record := getattr(type_, "RECORD", None):
@@ -477,7 +477,7 @@ def check_record_constructors(types: Iterable[Any]) -> None:
     def reject_constructor(label: str) -> NoReturn:
         raise InvalidInput(f"a caller can bypass {label}", hint=_POST_INIT_HINT)
 
-    for record in _iter_record_classes(types):
+    for record in iter_record_classes(types):
         class_names = tuple(base.__name__ for base in record.__mro__)
         for name in ("__new__", "__init__"):
             code = getattr(getattr(record, name), "__code__", None)
