@@ -20,6 +20,8 @@ SHARE = 2
 USUAL_RATE = 100
 """The highest allowed fee rate, in sat/vB, for a transaction that pays no sats, such as a swap."""
 
+_NEEDED_LIMIT = "_needed_fee_limit"
+
 _LOWER_RATE_HINT = "choose a lower fee rate, or wait for lower fee rates"
 
 
@@ -43,10 +45,10 @@ class FeeLimit:
             max_fee = max(SMALL_FEE, share)
         if fee > max_fee:
             purpose = f" to pay {amount(self.paid)}" if self.paid else ""
-            raise InvalidInput(
+            raise _make_allowable_error(
                 f"the fee is {amount(fee)}{purpose} ({fee / vsize:.0f} sat/vB), expected at most "
                 f"{max_fee:,}",
-                hint=f"{_LOWER_RATE_HINT}, or allow it: fee_limit={fee}, or --fee-limit",
+                fee,
             )
 
     def allows(self, fee: int, vsize: int) -> bool:
@@ -68,10 +70,23 @@ def check_worth(what: str, sats: int, fee: int, most: int | None) -> None:
             f"{what} of {amount(sats)} would cost {amount(fee)}", hint=_LOWER_RATE_HINT
         )
     if most is None and 2 * fee > sats:
-        raise InvalidInput(
-            f"{what} of {amount(sats)} would cost {amount(fee)}",
-            hint=f"{_LOWER_RATE_HINT}, or allow it: fee_limit={fee}, or --fee-limit",
-        )
+        raise _make_allowable_error(f"{what} of {amount(sats)} would cost {amount(fee)}", fee)
+
+
+def _make_allowable_error(message: str, fee: int) -> InvalidInput:
+    """Return the error for a fee that the user may accept with a higher limit."""
+    error = InvalidInput(message)
+    vars(error)[_NEEDED_LIMIT] = fee
+    set_fee_advice(error, _LOWER_RATE_HINT)
+    return error
+
+
+def set_fee_advice(error: InvalidInput, advice: str) -> None:
+    """Replace the hint of an error about a fee. It still names the limit that allows the fee."""
+    limit = vars(error).get(_NEEDED_LIMIT)
+    if limit is not None:
+        advice += f", or allow it: fee_limit={limit}, or --fee-limit"
+    error.hint = advice
 
 
 ANY_USUAL = FeeLimit()

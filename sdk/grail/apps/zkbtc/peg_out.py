@@ -15,7 +15,7 @@ from grail.contract.circuits.compiler import CompiledApp
 from grail.display import amount
 from grail.draft.assembled import Act, Assembled, Context
 from grail.draft.draft import CARRIER, Draft, Payment, Purse
-from grail.draft.fee_limit import SHARE, at_rate
+from grail.draft.fee_limit import SHARE, at_rate, set_fee_advice
 from grail.errors import InsufficientFunds, InvalidInput
 from grail.protocol.charms.vault_rules import MAX_VAULT_INPUTS, VAULT_OUTPUT
 from grail.wallet.coins import INPUT_VSIZE, Coin
@@ -117,9 +117,6 @@ def draft_peg_out(
 
 def add_minimum(error: InvalidInput, minimum: int, fee: int) -> InvalidInput:
     """Mark the error of a peg-out that is too small, and advise an amount that is not."""
-    _, separator, exception = error.hint.partition(", or allow it: ")
-    error.hint = (
-        f"peg out {amount(minimum, 'zkBTC')} or more, or wait for lower fee rates"
-        f"{separator}{exception}"
-    )
+    advice = f"peg out {amount(minimum, 'zkBTC')} or more, or wait for lower fee rates"
+    set_fee_advice(error, advice)
     return error.with_code(TOO_SMALL, minimum=minimum, fee=fee)

@@ -33,6 +33,19 @@ def test_a_small_peg_out_names_the_least_amount_that_works(net, units):
         alice.peg_out(minimum)
 
 
+def test_a_small_peg_out_offers_a_fee_limit_only_if_one_allows_it(net):
+    alice = net.wallet("alice")
+    with net.undo():
+        with pytest.raises(InvalidInput) as hopeless:
+            alice.peg_out(1)
+        assert "fee_limit=" not in hopeless.value.hint
+        units = int(hopeless.value.details["minimum"]) - 1
+        with pytest.raises(InvalidInput) as costly:
+            alice.peg_out(units)
+        [limit] = re.findall(r"fee_limit=(\d+)", costly.value.hint)
+        alice.peg_out(units, fee_limit=int(limit))
+
+
 def test_the_minimum_of_a_peg_out_pays_for_the_further_coins_that_it_needs(net):
     alice, bob = net.wallet("alice"), net.wallet("bob")
     with net.undo():
