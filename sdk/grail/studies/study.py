@@ -42,7 +42,7 @@ def study(
     *,
     vary: Mapping[str, Iterable[Any]] | Iterable[Setting] | None = None,
     runs: int = 100,
-    sim: Simulation | None = None,
+    sim: object = None,  # type checkers know a user's simulation as `typed.Simulation`
     seed: Any = 0,
     progress: bool = True,
 ) -> Study:
@@ -67,7 +67,8 @@ def study(
     check_function(function, settings)
     seed = resolve_seed(seed)
     paths = PricePaths(prices, seed)
-    player = _Player(function, settings, seed, _copy_start(sim))
+    original = _validate_start(sim)
+    player = _Player(function, settings, seed, None if original is None else original.copy())
     notes = ["prices: the same in all runs"] * (paths.fixed is not None)
     outcomes = list[Outcome]()
     task_count = runs * len(settings)
@@ -75,7 +76,7 @@ def study(
         advance("runs")
         run_prices = paths.iter_runs(runs)
         first_prices = [*islice(run_prices, TRIAL_RUNS)]
-        trial = _play_trial(player, first_prices, sim)
+        trial = _play_trial(player, first_prices, original)
         tasks = _iter_tasks(chain(first_prices, run_prices), len(settings))
         worker = replace(player, deployed=trial.deployed)
         try:
@@ -102,7 +103,7 @@ def study(
     return Study(settings, rows, notes, partial(_replay, player, paths))
 
 
-def _copy_start(sim: object) -> Simulation | None:
+def _validate_start(sim: object) -> Simulation | None:
     if sim is None:
         return None
     if not isinstance(sim, Simulation):
@@ -115,7 +116,7 @@ def _copy_start(sim: object) -> Simulation | None:
             "sim: this simulation has a keeper, which the copies of the runs would lack",
             hint="call keeper.stop(), and start the keeper inside the study's function",
         )
-    return sim.copy()
+    return sim
 
 
 def _iter_tasks(run_prices: Iterable[PriceSeries], setting_count: int) -> Iterator[_Task]:
