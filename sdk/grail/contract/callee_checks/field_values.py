@@ -16,10 +16,12 @@ class DeployedCallee(NamedTuple):
     """A deployed app, with its main UTXO's fields.
 
     `describe` returns its description if an action of its interfaces may pay `to=` an owner.
+    `has_callees` is whether such an action may call further apps.
     """
 
     fields: Mapping[str, int]
     describe: Callable[[], Description | None]
+    has_callees: bool
 
 
 type CalleeLookup = Callable[[int], DeployedCallee | None]
@@ -48,8 +50,12 @@ class FieldValues(NamedTuple):
                 value = callee.fields[name]
         return value
 
+    def find_app(self, path: FieldPath) -> DeployedCallee | None:
+        """Return the app in a field, or None if it is not known."""
+        token = self.resolve(path)
+        return self.find_callee(token) if isinstance(token, int) else None
+
     def describe_if_paying(self, path: FieldPath) -> Description | None:
         """See `DeployedCallee.describe`, for the app in a field."""
-        token = self.resolve(path)
-        callee = self.find_callee(token) if isinstance(token, int) else None
+        callee = self.find_app(path)
         return callee.describe() if callee else None

@@ -9,10 +9,11 @@ two apps' fields name the same token, and which app is behind an interface.
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from types import FunctionType
 from typing import Any
 
+from grail.contract.app_class.interfaces.signatures import uses_app_values
 from grail.contract.app_class.utxo_classes import (
     actions_of,
     collect_app_code,
@@ -20,9 +21,15 @@ from grail.contract.app_class.utxo_classes import (
     get_app_fields,
     get_own_tokens,
 )
-from grail.contract.callee_checks.field_values import FieldValues
-from grail.contract.callee_checks.late_uses import InterfacePayment, LateFlows, LatePayment, LateUse
-from grail.contract.compiled.description import SATS, Description
+from grail.contract.callee_checks.field_values import FieldPath, FieldValues
+from grail.contract.callee_checks.late_uses import (
+    BalanceDifference,
+    InterfacePayment,
+    LateFlows,
+    LatePayment,
+    LateUse,
+)
+from grail.contract.compiled.description import SATS, Description, Method
 from grail.contract.compiled.execution_paths import ExecutionPath
 from grail.contract.compiled.input_sources import InputSources
 from grail.contract.datatypes.declarations.app_values import AppId
@@ -37,8 +44,11 @@ _PAYEE_POSITIONS = {"pay_out": 2, "mint": 1, "buy_shares": 3}
 
 def may_get_late_payment(app: Any, values: FieldValues) -> bool:
     """Return whether a callee of a new app may pay `to=` an owner. This needs no trace."""
-    if not collect_app_code(app).uses("call", "swap"):
+    code = collect_app_code(app)
+    if not code.uses("call", "swap"):
         return False
+    if code.uses("call") and code.uses("holds") and uses_app_values(app, code):
+        return True  # it may have a `BalanceDifference`, whose callee may be any app
     app_values = _list_app_values(app)
     return _has_paying_callee(app) or any(values.describe_if_paying((name,)) for name in app_values)
 
@@ -55,6 +65,12 @@ def check_late_flows(app: Any, flows: LateFlows, values: FieldValues) -> None:
         late_tokens = _iter_late_tokens(use.payment, values)
         if any(_may_be_equal(balance_token, token) for token in late_tokens):
             raise _explain_use(app, use).make_error()
+    # The circuit lacks such a difference, so a wallet without the class could not name the loss.
+    for difference in flows.differences:
+        token = values.resolve(difference.balance)
+        is_in_bounds = any(_may_be_equal(token, values.resolve(b)) for b in difference.bounds)
+        if not is_in_bounds and _may_pay_caller(difference, values):
+            raise _explain_difference(app, difference).make_error()
     collected_tokens = list(map(values.resolve, flows.collected))
     for payment in flows.payments:
         for token in _iter_late_tokens(payment, values):
@@ -78,11 +94,44 @@ def _explain_lost_payment(payment: LatePayment) -> Flaw:
     )
 
 
-def _explain_use(app: Any, use: LateUse) -> Flaw:
-    [name] = use.balance
+def _may_pay_caller(difference: BalanceDifference, values: FieldValues) -> bool:
+    """Return whether a call may pay the difference's token `to=` the app, now or later."""
+    callee = values.find_app(difference.callee)
+    if callee is None or callee.has_callees:
+        return True
+    if (description := callee.describe()) is None or difference.signature not in description.offers:
+        return False
+    method = description.offers[difference.signature]
+    token = values.resolve(difference.balance)
+    # A parameter that is the app is a `LatePayment`. Any other payee may be a stored one.
+    names = _iter_paid_fields(description, method, lambda payee: payee not in method.parameters)
+    return any(
+        _may_be_equal(token, _resolve_paid_token(difference.callee, name, values)) for name in names
+    )
+
+
+def _explain_difference(app: Any, difference: BalanceDifference) -> Flaw:
+    return Flaw(
+        difference.line,
+        f"this amount depends on what {difference.call} adds to the app's balance of "
+        f"{_name_asset(app, difference.balance)}. That is always 0, because neither pay= nor get= "
+        "names it. The callee may pay it `to=` this app, but only a later transaction can collect "
+        "such a payment. So this user would miss it, and a later one would get it",
+        "name the token in get=, and call an action that pays without `to=`; or let the callee pay "
+        "the user directly, as in receiver=tx.sender",
+    )
+
+
+def _name_asset(app: Any, balance: FieldPath) -> str:
+    [name] = balance
     asset = {SATS: "sats", identity.TOKEN: "its own token"}.get(name, f"self.{name}")
     if name in get_app_fields(app).keys() - get_own_tokens(app).keys():
-        asset = f"the shares of {asset}"
+        return f"the shares of {asset}"
+    return asset
+
+
+def _explain_use(app: Any, use: LateUse) -> Flaw:
+    asset = _name_asset(app, use.balance)
     return Flaw(
         use.line,
         f"this amount depends on the app's balance of {asset}, or on tx.collect of it. But "
@@ -97,25 +146,34 @@ def _iter_late_tokens(late_payment: LatePayment, values: FieldValues) -> Iterato
     """Yield the tokens that a call pays `to=` the new app. None is one that a call chooses."""
     if not isinstance(payment := late_payment.token, InterfacePayment):
         yield values.resolve(payment)
-    elif description := values.describe_if_paying(payment.callee):
-        for name in _iter_paid_fields(description, payment):
-            yield None if name is None else values.resolve((*payment.callee, name))
-
-
-def _iter_paid_fields(callee: Description, payment: InterfacePayment) -> Iterator[str | None]:
-    """Yield the callee's names of the tokens that its action pays `to=` the new app."""
-    if (method := callee.offers.get(payment.signature)) is None:
+        return
+    description = values.describe_if_paying(payment.callee)
+    if description is None or (method := description.offers.get(payment.signature)) is None:
         return
     parameters = list(method.parameters)
     payees: list[object] = [parameters[position] for position in payment.self_positions]
     if payment.is_sender:
         payees.append(Fact(Name.SIGNER, (0,)))
+    for name in _iter_paid_fields(description, method, payees.__contains__):
+        yield _resolve_paid_token(payment.callee, name, values)
+
+
+def _resolve_paid_token(
+    callee: FieldPath, name: str | None, values: FieldValues
+) -> int | str | None:
+    return None if name is None else values.resolve((*callee, name))
+
+
+def _iter_paid_fields(
+    callee: Description, method: Method, is_app: Callable[[object], bool]
+) -> Iterator[str | None]:
+    """Yield the callee's names of the tokens that a method pays `to=` an input that `is_app`."""
     for path in method.paths:
         if not isinstance(path, ExecutionPath) or not path.payments:
             continue
         sources = InputSources(path)
         for output in path.payments:
-            if sources.find_input(output.to) not in payees:
+            if not is_app(sources.find_input(output.to)):
                 continue
             if not output.units:
                 yield SATS

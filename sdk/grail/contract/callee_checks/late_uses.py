@@ -16,6 +16,7 @@ from typing import Any, NamedTuple, cast
 
 from grail.contract.app_class.layout import Layout
 from grail.contract.app_class.parameters import parameters
+from grail.contract.app_class.swaps import TRADE_SIGNATURE
 from grail.contract.app_class.utxo_classes import SATS, TokenRef, fields_of, units_of
 from grail.contract.callee_checks.field_values import FieldPath
 from grail.contract.compiled import description
@@ -69,12 +70,28 @@ class LateUse(NamedTuple):
     payment: LatePayment
 
 
+class BalanceDifference(NamedTuple):
+    """A payout at `line` of what a `balance` gains in a `call` through an interface.
+
+    Unless that token is among the `bounds`, the difference is 0 in the circuit. `callee` is empty
+    if a call chooses the app, or an action can replace it.
+    """
+
+    line: Line
+    balance: FieldPath
+    call: str
+    callee: FieldPath
+    signature: str
+    bounds: tuple[FieldPath, ...]
+
+
 class LateFlows(NamedTuple):
     """A class's late payments and their uses, and the tokens that any of its actions collects."""
 
     payments: tuple[LatePayment, ...] = ()
     uses: tuple[LateUse, ...] = ()
     collected: frozenset[FieldPath] = frozenset()
+    differences: tuple[BalanceDifference, ...] = ()
 
 
 class _ProbedApps(OpenApps):
@@ -83,15 +100,19 @@ class _ProbedApps(OpenApps):
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
         self.probes = defaultdict[TokenRef, list[Field]](list)
+        self.probed_calls = list[Any]()
+        """For each of a token's probes, the call through an interface; None for an app field."""
 
     def execute_action(self, action: object) -> object:
         result = super().execute_action(action)
         self._add_probes()
+        self.probed_calls.append(None)
         return result
 
     def invoke(self, action: object, pay: object, get: object) -> object:
         result = super().invoke(action, pay, get)
         self._add_probes()
+        self.probed_calls.append(self.invoked[-1])
         return result
 
     def _add_probes(self) -> None:
@@ -123,7 +144,14 @@ def find_late_flows(traced: TracedApp) -> LateFlows:
     payments = (payment for path in paths for payment in path.iter_payments(self_fields))
     uses = (use for path in paths for use in path.iter_uses(self_fields))
     collected = frozenset(token for path in paths for token in path.list_collected_tokens())
-    return LateFlows(tuple(dict.fromkeys(payments)), tuple(dict.fromkeys(uses)), collected)
+    assigned_fields = {name for path in paths for name in path.list_assigned_app_values()}
+    differences = (each for path in paths for each in path.iter_differences(assigned_fields))
+    return LateFlows(
+        tuple(dict.fromkeys(payments)),
+        tuple(dict.fromkeys(uses)),
+        collected,
+        tuple(dict.fromkeys(differences)),
+    )
 
 
 def _walk_runs(run: TracedCall, route: FieldPath = ()) -> Iterator[tuple[FieldPath, TracedCall]]:
@@ -170,6 +198,16 @@ class _PathAnalysis:
             if isinstance(value, Owner) and self._register(value.field) in address
         ]
 
+    def list_assigned_app_values(self) -> list[str]:
+        """Return the main UTXO's fields behind an interface that an action's path may change."""
+        return [
+            name
+            for name, value in vars(self._call.main_utxo).items()
+            if isinstance(value, AppId)
+            and not self._call._deploys
+            and self._register(value.field) not in self._find_field(self._call, name)
+        ]
+
     def list_collected_tokens(self) -> list[FieldPath]:
         """Return the tokens that this path passes to `tx.collect`."""
         facts = (fact for fact in self._call._known if fact.number == Name.RECEIVED)
@@ -201,6 +239,40 @@ class _PathAnalysis:
             sources = flow.find_sources(self._register(amount))
             for balance in (name for name in balances if balances[name] & sources):
                 yield from (LateUse(line, balance, payment) for payment in payments)
+
+    def iter_differences(self, assigned_fields: Collection[str]) -> Iterator[BalanceDifference]:
+        """Yield the payouts that depend on a token only by its probes after interface calls."""
+        if not _list_interface_calls(self._call):
+            return
+        apps = cast(_ProbedApps, self._call.others)
+        paths = self._map_field_paths()
+        flow = self._build_data_flow()
+        for line, amount in self._iter_user_payouts(flow, self._find_own_addresses(())):
+            sources = flow.find_sources(self._register(amount))
+            for ref, probes in apps.probes.items():
+                pairs = zip(probes, apps.probed_calls, strict=True)
+                calls = [call for probe, call in pairs if self._register(probe) in sources]
+                if None in calls or sources & self._find_balance_inputs(ref):
+                    continue
+                balance = (_name_token(self._call, ref),)
+                bounds = tuple(token for call in calls for token in self._list_bounds(call, paths))
+                for call in calls:
+                    if call.data.signature == TRADE_SIGNATURE:  # it moves only its two tokens
+                        continue
+                    callee = paths.get(self._register(call.app), ())
+                    is_fixed = len(callee) == 1 and callee[0] not in assigned_fields
+                    yield BalanceDifference(
+                        line,
+                        balance,
+                        call.data.what,
+                        callee if is_fixed else (),
+                        call.data.signature,
+                        bounds,
+                    )
+
+    def _list_bounds(self, call: Any, paths: Mapping[int, FieldPath]) -> list[FieldPath]:
+        tokens = [paths.get(self._register(token), ()) for token, _ in call.flows]
+        return [*tokens, (description.SATS,)] if call.data.has_sats else tokens
 
     def _iter_late_payments(
         self, selves: Collection[int]
@@ -253,12 +325,15 @@ class _PathAnalysis:
         call = self._call
         balances: dict[FieldPath, set[int]] = {}
         for ref, probes in cast(_ProbedApps, call.others).probes.items():
-            name, refs = (Name.SATS, ()) if ref is SATS else (Name.UNITS, (ref,))
             registers = set(map(self._register, probes))
-            registers |= self._find_fact(call, name, IN, 0, 0, *refs)
-            registers |= self._find_fact(call, Name.RECEIVED, *refs)
-            balances[_name_token(call, ref),] = registers
+            balances[_name_token(call, ref),] = registers | self._find_balance_inputs(ref)
         return balances
+
+    def _find_balance_inputs(self, ref: TokenRef) -> set[int]:
+        """Return the registers of a token's first balance, and of its `tx.collect`."""
+        name, refs = (Name.SATS, ()) if ref is SATS else (Name.UNITS, (ref,))
+        first_balance = self._find_fact(self._call, name, IN, 0, 0, *refs)
+        return first_balance | self._find_fact(self._call, Name.RECEIVED, *refs)
 
     def _iter_user_payouts(
         self, flow: DataFlow, selves: Collection[int]

@@ -25,7 +25,7 @@ from grail.simulation.engine.arguments import Coins
 from grail.simulation.engine.plans import Plan, QuotePlan
 from grail.simulation.engine.private_calls import classify_plain_call, vary_secret_arguments
 from grail.simulation.engine.world import SATS_NUMBER, AppState, Deployed, Order, World
-from grail.simulation.guards import callee_checks
+from grail.simulation.guards import late_payments
 from grail.simulation.guards.call_losses import measure_call_loss
 from grail.simulation.guards.payees import iter_payment_risks
 from grail.simulation.guards.used_addresses import is_address_used
@@ -111,7 +111,7 @@ def iter_risks(
 ) -> Iterator[Warning]:
     """Yield the risks of a call, which a preview accepts."""
     yield from _iter_leaks(plan, user_values, other_steps)
-    yield from callee_checks.iter_call_risks(plan)
+    yield from late_payments.iter_call_risks(plan)
     yield from iter_payment_risks(plan)
 
 

@@ -18,6 +18,12 @@ class Payer(grail.Interface):
     def note(self, tx, n: U64, owner: Owner): ...
     @action
     def back(self, tx, n: U64): ...
+    @action
+    def stored(self, tx, n: U64): ...
+
+class Relayer(grail.Interface):
+    @action
+    def relay(self, tx, n: U64): ...
 
 class Bank(grail.PooledApp, Payer):
     asset: Token
@@ -59,7 +65,7 @@ class LateToSender(Late):
     def _find_payee(self, tx):
         return tx.sender
 
-class Relay(grail.PooledApp):
+class Relay(grail.PooledApp, Relayer):
     asset: Token
     bank: Bank
     @action
@@ -78,7 +84,7 @@ class Courier(grail.PooledApp, any_token=True):
 
 CALLER = """
 import grail
-from grail import U64, Owner, Token, action
+from grail import U64, Map, Owner, Token, action
 from {module} import *
 
 class Caller(grail.PooledApp):
@@ -87,6 +93,12 @@ class Caller(grail.PooledApp):
     boss: Owner
     me: Owner = grail.NOBODY
     callee: {callee}
+    total: U64 = 0
+    credits: Map[Owner, U64] = Map(capacity=7)
+
+    class Claim(grail.Guarded):
+        owner: Owner
+        units: U64
 
     def start(self, tx):
         self.me = self
@@ -106,13 +118,20 @@ COLLECT = "tx.collect(self.usd)"
 PAY_ALL = "tx.pay_out(self.usd, self.holds(self.usd), allow_zero=True)"
 PAY_SWAP = "tx.pay_out(self.usd, tx.swap(self.callee, self.tip, n, get=self.usd, min_out=0), to=to)"
 PAY_ALL_LATER = f"{COLLECT}; {PAY_ALL}"
+STORED = "tx.call(self.callee.stored(n))"
+STORED_IN_BOUNDS = "tx.call(self.callee.stored(n), get={self.usd: 0})"
+PAY_GOT = "tx.pay_out(self.usd, got, allow_zero=True)"
+
+
+def measure(call):
+    return f"had = self.holds(self.usd); {call}; got = self.holds(self.usd) - had"
 
 
 def deploy(network, callee, body):
     alice = network.wallet("alice")
     usd, tip = (alice.issue(10**9, name).token for name in ("USD", "TIP"))
     app = bank = alice.deploy(CALLEES.Bank(asset=usd))
-    if callee == "Relay":
+    if callee in ("Relay", "Relayer"):
         app = alice.deploy(CALLEES.Relay(asset=usd, bank=bank))
     elif callee == "Courier":
         app = alice.deploy(CALLEES.Courier(usd=usd, tip=tip))
@@ -136,6 +155,9 @@ REJECTED = {
     "a swap's result": ("grail.Exchange", PAY_SWAP),
     "an interface's receiver": ("Payer", f"{SEND}; {PAY_ALL_LATER}"),
     "an interface's sender": ("Payer", f"tx.call(self.callee.back(n)); {PAY_ALL_LATER}"),
+    "a difference around an interface's stored payee": ("Payer", f"{measure(STORED)}; {PAY_GOT}"),
+    "a difference around an interface's callee": ("Relayer", f"{measure('tx.call(self.callee.relay(n))')}; {PAY_GOT}"),
+    "a difference with another token in the bounds": ("Payer", f"{measure('tx.call(self.callee.stored(n), pay={self.tip: n})')}; {PAY_GOT}"),
 }  # fmt: skip
 
 ACCEPTED = {
@@ -145,6 +167,7 @@ ACCEPTED = {
     "another token": ("Bank", f"{SEND}; {COLLECT}; tx.leave(self.tip, 0)"),
     "another token as an argument": ("Courier", f"tx.call(self.callee.bring(self.tip, n)); {PAY_ALL_LATER}"),
     "an interface that only stores the app": ("Payer", f"tx.call(self.callee.note(n, self), get={{self.usd: n}}); {PAY_ALL_LATER}"),
+    "a difference around an interface that pays the user": ("Payer", f"{measure('tx.call(self.callee.send(n, to))')}; {PAY_GOT}"),
 }  # fmt: skip
 
 
@@ -228,6 +251,127 @@ def test_a_treasury_that_pays_a_fixed_owner_needs_no_preview():
     bob = alice.simulation.wallet("bob")
     bob.use(app.leave(5_000, bob))
     assert app.waiting == {"USD": 5_000}
+
+
+CHOOSER = """
+import grail
+from grail import U64, Token, action
+from {module} import *
+
+class Chooser(grail.PooledApp):
+    usd: Token
+    callee: Payer
+
+    @action
+    def switch(self, tx, callee: Payer):
+        self.callee = callee
+
+    @action
+    def leave(self, tx, n: U64, chosen: Payer):
+        tx.require(chosen != grail.NOBODY)
+        {body}
+"""
+
+
+@pytest.mark.parametrize("callee", ["chosen", "self.callee"])
+def test_a_difference_that_only_a_late_payment_of_any_callee_could_change_stops_the_deploy(callee):
+    def deploy_chooser(bounds):
+        body = f"{measure(f'tx.call({callee}.note(n, self){bounds})')}; {PAY_GOT}"
+        chooser = module_of(CHOOSER.format(module=CALLEES.__name__, body=body)).Chooser
+        return alice.deploy(chooser(usd="USD", callee=bank))
+
+    alice = grail.simulate().wallet("alice")
+    bank = alice.deploy(CALLEES.Bank(asset=alice.issue(10**9, "USD").token))
+    with pytest.raises(InvalidInput, match=r"self\.usd.*later transaction") as caught:
+        deploy_chooser("")
+    assert "get=" in caught.value.hint
+    chooser = deploy_chooser(", get={self.usd: 0}")
+    assert alice.use(chooser.leave(5_000, bank)).gets["USD"] == 5_000
+
+
+@pytest.fixture(scope="module")
+def chain():
+    with grail.local(1, 1, automine=True, proofs=False) as net:
+        yield net
+
+
+@pytest.fixture(params=["simulation", "chain"])
+def network(request):
+    if request.param == "simulation":
+        yield grail.simulate()
+    else:
+        with (net := request.getfixturevalue("chain")).undo():
+            yield net
+
+
+def deploy_payee(network, callee, body):
+    """Deploy a caller, which the bank then stores as its payee."""
+    alice, bank, app = deploy(network, callee, body)
+    alice.use(bank.note(0, app))
+    return alice, app
+
+
+def check_loss_is_named(wallet, app, loss, receiver=None):
+    call = app.leave(5_000, receiver or wallet)
+    with pytest.raises(InvalidInput, match=loss) as caught:
+        wallet.use(call)
+    assert caught.value.error_code == "funds_at_risk"
+    with pytest.warns(UserWarning, match=loss):
+        wallet.use(app.preview(wallet, call))
+
+
+CREDIT = "self.credits[tx.sender] += got"
+LOSSES = {
+    "a paid difference": ("Bank", f"{measure(STORED)}; {PAY_GOT}; {COLLECT}", "5,000 USD too little"),
+    "a credited difference": ("Bank", f"{measure(SEND)}; {CREDIT}; {COLLECT}", "`credits`.*5,000 USD"),
+    "a credited difference behind an interface": ("Payer", f"{measure(SEND)}; {CREDIT}; {COLLECT}", "`credits`.*5,000 USD"),
+    "a difference in a total": ("Bank", f"{measure(SEND)}; self.total += got; {COLLECT}", "`total`.*5,000 USD"),
+}  # fmt: skip
+LOSSES_IN_CIRCUITS = {
+    "a credited collect": ("Bank", f"{SEND}; got = {COLLECT}; {CREDIT}", "`credits`.*5,000 USD"),
+    "a collect in a coin": ("Bank", f"{SEND}; tx.open(self.Claim(owner=to, units={COLLECT}))", "`Claim`.*5,000 USD"),
+    "a credited difference within bounds": ("Payer", f"{measure(STORED_IN_BOUNDS)}; {CREDIT}; {COLLECT}", "`credits`.*5,000 USD"),
+    "a payout on another path": ("Payer", f"{measure(STORED_IN_BOUNDS)}; {COLLECT}\n        if got > 0: tx.pay_out(self.usd, got, to=to)", "5,000 USD too little"),
+}  # fmt: skip
+
+
+@pytest.mark.parametrize("case", LOSSES | LOSSES_IN_CIRCUITS)
+def test_a_call_that_pays_or_credits_too_little_is_named(network, case):
+    callee, body, loss = (LOSSES | LOSSES_IN_CIRCUITS)[case]
+    alice, app = deploy_payee(network, callee, body)
+    check_loss_is_named(alice, app, loss)
+    assert app.waiting == {"USD": 5_000}
+
+
+@pytest.mark.parametrize("case", LOSSES_IN_CIRCUITS)
+def test_a_loss_that_the_circuit_shows_is_named_without_the_class(chain, case):
+    callee, body, loss = LOSSES_IN_CIRCUITS[case]
+    with chain.undo():
+        alice, app = deploy_payee(chain, callee, body)
+        without_class = chain.app(app.contract)
+        assert without_class.inner.description.python is None
+        check_loss_is_named(alice, without_class, loss)
+
+
+BOSS_ONLY = "tx.require(tx.sender == self.boss)"
+PAY_BOSS = "tx.pay_out(self.usd, self.holds(self.usd), to=self.boss, allow_zero=True)"
+TREASURIES = {
+    "a total of what it collects": f"{SEND}; self.total += {COLLECT}",
+    "a difference that has the collect": f"{measure(f'{SEND}; {COLLECT}')}; self.total += got",
+    "an exact credit": f"{SEND}; {COLLECT}; self.credits[tx.sender] += n",
+    "a credit for its owner": f"{SEND}; self.credits[self.boss] += {COLLECT}",
+    "a payment to its owner": f"{SEND}; {COLLECT}; {PAY_BOSS}",
+    "an action of its owner": f"{BOSS_ONLY}; {SEND}; {COLLECT}; {PAY_BOSS}",
+}
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize("case", TREASURIES)
+def test_a_treasury_that_collects_late_warns_not_even_its_owner(network, case):
+    alice, _, app = deploy(network, "Bank", TREASURIES[case])
+    for _ in range(2):
+        alice.use(app.leave(5_000, alice))
+        assert app.waiting == {"USD": 5_000}
 
 
 def test_a_chain_rejects_the_deploys_and_names_the_loss():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -66,6 +67,11 @@ class OtherAppAccesses:
 def make_access_input_name(access: int, i: int) -> str:
     """Return the name of an access's private input. No parameter can have such a name."""
     return f"#{access}#{i}"
+
+
+def is_own_access_input(name: str) -> bool:
+    """Return whether a private input belongs to an access of the app's own maps."""
+    return re.fullmatch(r"#\d+#\d+", name) is not None
 
 
 def solve_map_inputs(

@@ -29,6 +29,7 @@ from grail.contract.execution.debug.recorder import (
     compile_with_probes,
 )
 from grail.contract.execution.plain.around import iter_reachable_apps
+from grail.contract.execution.plain.call import PlainCall
 from grail.contract.execution.plain.coins import Coin, PlainHeld
 from grail.contract.execution.plain.maps import get_map_reads
 from grail.contract.execution.plain.refusal import Refusal
@@ -64,7 +65,7 @@ class CallReplay:
         self._call = call
         self._app = app
 
-    def _execute_call(self, *, with_prints: bool) -> Refusal | None:
+    def _run_app(self, *, with_prints: bool) -> PlainCall:
         call = self._call
         app = self._app
         if call.main_utxo is None:
@@ -74,22 +75,33 @@ class CallReplay:
         names = app.methods[call.name].types if call.name in app.methods else ()
         arguments = [_restore_coins(call.arguments[name]) for name in names]
         options: Any = {"height": call.height, "sender": call.sender, "scope": call.scope}
+        tx: PlainCall = app.run(
+            call.name,
+            main_utxo,
+            arguments,
+            call.maps,
+            shows=with_prints,
+            around=call.around,
+            **options,
+        )
+        return tx
+
+    def run_trial(self) -> PlainCall:
+        """Run the call without prints, for a wallet's guard. Raises `Unsatisfied` if it fails."""
         try:
-            app.run(
-                call.name,
-                main_utxo,
-                arguments,
-                call.maps,
-                shows=with_prints,
-                around=call.around,
-                **options,
-            )
+            return self._run_app(with_prints=False)
+        except Exception:  # noqa: BLE001 -- no fault of the class may block what its circuit accepts
+            raise Unsatisfied(f"the trial of {self._call.name} has failed") from None
+
+    def _execute_call(self, *, with_prints: bool) -> Refusal | None:
+        try:
+            self._run_app(with_prints=with_prints)
         except Refusal as rejection:
             return rejection
         except Exception as exc:
             if printing.is_debugger_quit(exc):
                 raise
-            call_name = f"{app.layout.app.__name__} {call.name}"
+            call_name = f"{self._app.layout.app.__name__} {self._call.name}"
             message = f"{call_name} cannot run as plain Python, so you see only a part of it"
             warnings.warn(f"{message}: {type(exc).__name__}", stacklevel=2)
         return None

@@ -9,6 +9,16 @@ PendingPayments = Mapping[int, Sequence[int]]
 """The payments that wait for an app, the largest first, by their token's number. Sats are 0."""
 
 
+class PromptPayments(NamedTuple):
+    """Payments `to=` an app that a trial lets arrive at once.
+
+    `units` has the amounts of `token` by the app whose call brings them. Sats are the token 0.
+    """
+
+    token: int
+    units: Mapping[int, int]
+
+
 class CallContext(NamedTuple):
     """An app's token and owner ids, its pending payments, and the apps that its fields name.
 
@@ -20,8 +30,7 @@ class CallContext(NamedTuple):
     waiting: PendingPayments
     apps: Mapping[str, ResolvedApp]
     resolver: AppResolver | None = None
-    prompt_token: int | None = None
-    """In a trial: callees' payments of this token `to=` the app arrive at once. Sats are 0."""
+    prompt_payments: PromptPayments | None = None
 
 
 class ResolvedApp(NamedTuple):

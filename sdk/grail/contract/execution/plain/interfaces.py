@@ -96,7 +96,7 @@ def invoke_interface_action(tx: PlainCall, pending: Invoking, pay: object, get: 
                 raise Refusal(messages.takes_more, compared=(-units, "at most", -limit))
             raise Refusal(messages.gives_less, compared=(units, "at least", limit))
     settle_nested_call(tx, reply.gets, call_text)
-    credit_prompt_payments(tx)
+    credit_prompt_payments(tx, pending.app.number, call_text)
     pairs = zip(signature.results, reply.results, strict=True)
     return signature.result([tx.types[type_].read(number) for type_, number in pairs])
 
