@@ -9,6 +9,7 @@ from __future__ import annotations
 import secrets
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Any, NamedTuple, NoReturn, cast
 
 from grail.contract.app_class import swaps
@@ -116,13 +117,15 @@ def resolve_callee(app: Any, request: Invoke | Child, outcome: Outcome) -> Calle
         return Callee(child, child.description.method(DEPLOY), arguments)
     token_number = outcome.value(request.app)
     if any(token_number == contract.token.fe for contract in position.callers):
-        _reject_call(outcome, request, rules.REENTRY.format(app.shown(app.tokens[token_number])))
+        _reject_call(
+            app, outcome, request, rules.REENTRY.format(app.shown(app.tokens[token_number]))
+        )
     if (callee := app.opener.app(token_number)) is None:
-        _reject_call(outcome, request, rules.NO_APP.format(request.what))
+        _reject_call(app, outcome, request, rules.NO_APP.format(request.what))
     method = callee.description.offers.get(request.signature)
     if method is None or len(method.parameters) != len(arguments):
         name = app.shown(callee.contract.token)
-        _reject_call(outcome, request, rules.NO_ACTION.format(name, request.signature))
+        _reject_call(app, outcome, request, rules.NO_ACTION.format(name, request.signature))
     salt = transit.salt_for(callee.contract)
     private = dict(zip(method.parameters, arguments.values(), strict=True)) | {SALT: salt}
     elements = (outcome.value(terms) for _, terms in request.arguments)
@@ -140,24 +143,25 @@ def _open_child(app: Any, request: Child) -> Any:
     return app.opener.child(factory, request.child, contract)
 
 
-def _reject_call(outcome: Outcome, request: Invoke, message: str) -> NoReturn:
+def _reject_call(app: Any, outcome: Outcome, request: Invoke, message: str) -> NoReturn:
     path = outcome.way
     claim = path.claim_at(request.first)
     error = unsatisfied(escaped(message), claim.file, claim.line, {})
     error.ending = path.action.partition(".")[0], path.answers, claim.first
-    raise path.add_call_stack(error, request.first)
+    raise path.add_call_stack(error, request.first, partial(reword_adapter_rule, app))
 
 
-def _explain_adapter_rejection(error: Unsatisfied, app: Any) -> None:
-    """Let the error of an adapter's call speak of its exchange."""
+def reword_adapter_rule(app: Any, rule: str) -> str:
+    """Return a rule of an `AppOnChain`, or a call's label. An adapter's speak of its exchange."""
     if not (app.peers and looks_like_adapter(app.description)):
-        return
+        return rule
     [exchange] = app.peers.values()
     name = app.shown(exchange.contract.token)
-    message = error.args[0].replace(f"called as {swaps.EXCHANGE_FIELD}.", f"called as {name}.")
-    error.args = (message, *error.args[1:])
-    if swaps.OTHER_TOKENS in message and exchange.description.trades is not None:
-        swaps.add_traded_tokens(error, name, [*name_traded_tokens(exchange, name).values()])
+    if rule == swaps.OTHER_TOKENS and exchange.description.trades is not None:
+        return swaps.format_other_tokens(name, [*name_traded_tokens(exchange, name).values()])
+    methods = (*exchange.description.methods, "before")
+    labels = {f"{swaps.EXCHANGE_FIELD}.{method}": f"{name}.{method}" for method in methods}
+    return labels.get(rule, rule)
 
 
 def name_traded_tokens(exchange: Any, name: str) -> dict[int, str]:
@@ -245,11 +249,13 @@ class DraftAppResolver:
                 callee, other_apps.follow_route(app, request.route).script
             )
         except Unsatisfied as exc:
-            _explain_adapter_rejection(exc, callee.app)
+            if exc.stated[:1] == (swaps.OTHER_TOKENS,):
+                exc.hint = swaps.OTHER_TOKENS_HINT
             claim = path.claim_at(request.first)
             location = f"at {place(claim.file, claim.line)}" if claim.file else f"as {request.what}"
             exc.args = (f"{exc.args[0]}; called {escaped(location)}", *exc.args[1:])
-            raise path.add_call_stack(exc, request.first) from None
+            reword = partial(reword_adapter_rule, app)
+            raise path.add_call_stack(exc, request.first, reword) from None
         tokens = [*map(outcome.value, request.tokens)]
         gets = {
             None if token is None else token.fe: units for token, units in released.items() if units
@@ -257,7 +263,9 @@ class DraftAppResolver:
         for token in (token for token, units in released.items() if units):
             if not (request.has_sats if token is None else token.fe in tokens):
                 token_name = "sats" if token is None else app.shown(token)
-                _reject_call(outcome, request, rules.UNBOUNDED.format(request.what, token_name))
+                _reject_call(
+                    app, outcome, request, rules.UNBOUNDED.format(request.what, token_name)
+                )
         results = [*map(callee_outcome.value, callee_outcome.way.results)]
         if len(callee.hashed) + len(results) > 16:
             raise other_apps.make_contradiction_error(callee.app.description.name)

@@ -171,8 +171,6 @@ ALLOWED = {
     "contract/execution/tracer_checks/duck_typing.py": "Python's own TypeError has only a text",
     "contract/execution/tracer_checks/type_errors.py": "Python's own TypeError has only a text",
     "esplora/server.py": "Esplora's clients expect the node's own message, without our prefix",
-    "contract/app_class/swaps.py": "adds the exchange's tokens to an adapter's rule, for display",
-    "draft/interfaces.py": "names the exchange in the message of an adapter's rule, for display",
 }
 
 

@@ -8,6 +8,7 @@ from grail import (
     U64,
     U128,
     Bytes32,
+    Exchange,
     Hash,
     OracleKey,
     Owner,
@@ -35,6 +36,7 @@ TYPES = {
     "bytes": Bytes32,
     "oracle": OracleKey,
     "seal": Seal,
+    "exchange": Exchange,
 }
 
 

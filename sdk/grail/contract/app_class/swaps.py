@@ -9,7 +9,6 @@ from grail.contract.app_class.utxo_classes import SATS
 from grail.contract.datatypes.declarations.app_values import offers_swaps
 from grail.contract.language.public_names import described
 from grail.contract.language.running import misused
-from grail.errors import GrailError
 
 SWAP_LABEL = "tx.swap"
 
@@ -28,6 +27,9 @@ EXTRA_PAYMENT = "the exchange also pays sats or its shares, which tx.swap cannot
 EXCHANGE_FIELD = "exchange"
 """The one field of an adapter."""
 
+OTHER_TOKENS_HINT = (
+    "check the tokens of this tx.swap, and the exchange that the app was given for it"
+)
 SECOND_SWAP_HINT = "swap once for the sum, or use another exchange for the second tx.swap"
 
 
@@ -57,8 +59,6 @@ def is_adapter_class(app: type) -> bool:
     return "_grail_is_adapter" in vars(app)
 
 
-def add_traded_tokens(error: GrailError, exchange: str, tokens: Sequence[str]) -> None:
-    """Let an adapter's `OTHER_TOKENS` say what its exchange trades."""
-    details = f"{OTHER_TOKENS}: {exchange} trades {', '.join(tokens[:-1])} and {tokens[-1]}"
-    error.args = (error.args[0].replace(OTHER_TOKENS, details), *error.args[1:])
-    error.hint = "check the tokens of this tx.swap, and the exchange that the app was given for it"
+def format_other_tokens(exchange: str, tokens: Sequence[str]) -> str:
+    """Return an adapter's `OTHER_TOKENS` with what its exchange trades."""
+    return f"{OTHER_TOKENS}: {exchange} trades {', '.join(tokens[:-1])} and {tokens[-1]}"

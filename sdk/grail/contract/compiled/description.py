@@ -125,13 +125,15 @@ class Method:
         others: OtherAppResolver | None = None,
         has_decimals: bool = False,
         correct_token: Callable[[str, Denomination], Denomination | None] = lambda _, token: token,
+        reword: Callable[[str], str] = str,
     ) -> Outcome:
         """Run the method with these facts and arguments, and with the `trees` of the app's maps.
 
         `shown` returns a token's name for errors, and `coins` has the names of fields. Raises
         `Unsatisfied` with the line that refuses. If the app `has_decimals`, the wrong token would
         also scale a number, so errors name a token only if it is certain. `correct_token` gets a
-        number's name and its inferred token, which a declaration may contradict.
+        number's name and its inferred token, which a declaration may contradict. `reword` returns
+        what users read for a rule's message, or for the label of another app's call.
         """
 
         def get_unit(name: str) -> Denomination | None:
@@ -167,7 +169,7 @@ class Method:
                 branch_path, claim, wires, holds = last_branch
                 claim = self._mask_operands(claim)
                 error = claim.refusal(wires, path.message, get_unit, holds=holds, secrets=secrets)
-                raise annotate_error(branch_path.add_call_stack(error, claim.first), path)
+                raise annotate_error(branch_path.add_call_stack(error, claim.first, reword), path)
             outcome, failed = path.run(facts, private, trees, others)
             if failed is None or failed >= path.own:
                 return outcome
@@ -175,10 +177,9 @@ class Method:
             wires = outcome.wires
             if failed not in path.branch_constraints:
                 unit = get_shares_unit if claim.message == TOO_MANY_SHARES else get_unit
-                error = self._mask_operands(claim).refusal(
-                    wires, _format_overflow_message(claim, path, coins), unit, secrets=secrets
-                )
-                raise annotate_error(path.add_call_stack(error, failed), claim)
+                message = _format_overflow_message(claim, path, coins) or reword(claim.message)
+                error = self._mask_operands(claim).refusal(wires, message, unit, secrets=secrets)
+                raise annotate_error(path.add_call_stack(error, failed, reword), claim)
             index = path.branch_constraints.index(failed)
             if index < len(decisions):  # a malicious description could loop for ever
                 raise InvalidInput(f"{self.name}: the app's description contradicts itself")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Any, Protocol
@@ -316,13 +316,20 @@ class ExecutionPath:
         """Return the rule to which a constraint belongs."""
         return next(claim for claim in reversed(self.claims) if claim.first <= constraint)
 
-    def add_call_stack(self, error: Unsatisfied, constraint: int) -> Unsatisfied:
-        """Add to an error the calls of other apps that led to a constraint, the innermost first."""
+    def add_call_stack(
+        self, error: Unsatisfied, constraint: int, reword: Callable[[str], str] = str
+    ) -> Unsatisfied:
+        """Add to an error the calls of other apps that led to a constraint, the innermost first.
+
+        `reword` returns what users read for a call's label, such as `pair.sell`.
+        """
         for first, end in self.links.spans:
             if first < constraint < end:
                 call = self.claim_at(first)
                 call_site = (
-                    f"at {place(call.file, call.line)}" if call.file else f"as {call.message}"
+                    f"at {place(call.file, call.line)}"
+                    if call.file
+                    else f"as {reword(call.message)}"
                 )
                 error.args = (f"{error.args[0]}; called {escaped(call_site)}", *error.args[1:])
         return error

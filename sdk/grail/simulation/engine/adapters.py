@@ -7,8 +7,9 @@ from grail.client.adapters.naming import make_unadapted_error
 from grail.contract.app_class.swaps import (
     EXCHANGE_FIELD,
     OTHER_TOKENS,
+    OTHER_TOKENS_HINT,
     TRADE_SIGNATURE,
-    add_traded_tokens,
+    format_other_tokens,
     is_adapter_class,
 )
 from grail.contract.compiled.adapters import get_exchange_index
@@ -73,13 +74,16 @@ def make_rejection_error(world: World, rejection: Refusal) -> Unsatisfied:
     if callers and rejection.place[0] == adapter_rules.__file__:
         rejection.at(callers.pop(0))
     rejection.callers = tuple(callers)
+    if rejection.message != OTHER_TOKENS:
+        return rejection.error()
+    run = rejection.call
+    while run is not None and not is_adapter_class(run.inputs[0].layout.app):
+        run = run.inner[-1][1] if run.inner else None
+    if run is None or run.around is None:
+        return rejection.error()
+    exchange = get_exchange_state(world, run.around.apps[EXCHANGE_FIELD].around.token)
+    tokens = name_traded_tokens(world, exchange).values()
+    rejection.message = format_other_tokens(world.app_name(exchange.app), [*tokens])
     error = rejection.error()
-    if rejection.message == OTHER_TOKENS:
-        run = rejection.call
-        while run is not None and not is_adapter_class(run.inputs[0].layout.app):
-            run = run.inner[-1][1] if run.inner else None
-        if run is not None and run.around is not None:
-            exchange = get_exchange_state(world, run.around.apps[EXCHANGE_FIELD].around.token)
-            tokens = name_traded_tokens(world, exchange).values()
-            add_traded_tokens(error, world.app_name(exchange.app), [*tokens])
+    error.hint = OTHER_TOKENS_HINT
     return error

@@ -101,7 +101,20 @@ def test_errors_name_the_exchange_and_its_tokens(either):
     with pytest.raises(Unsatisfied, match="SHOP trades USD and OIL") as error:
         alice.use(buyer.buy(100))
     assert "swap_apps.py" in str(error.value)
+    assert "tx.swap" in error.value.hint
     assert "adapter.py" not in f"{error.value} {either.trace(error.value)}"
+
+
+def test_a_chain_names_the_exchange_whose_rule_rejects_a_swap(net):
+    class Small(Shop):
+        def _trade(self, tx, give, amount, get):
+            tx.require(amount != 7, "not this amount")
+            super()._trade(tx, give, amount, get)
+
+    alice = net.wallet("alice")
+    buyer = deploy_buyer(alice, open_shop(alice, shop=Small))
+    with pytest.raises(Unsatisfied, match=r"not this amount.*SHOP\.sell"):
+        alice.use(buyer.buy(7))
 
 
 class ManyTokens(grail.PooledApp):

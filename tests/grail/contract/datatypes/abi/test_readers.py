@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
+from sample_apps.swap_apps import DEPTH, Shop
 from sample_apps.typed_apps import READERS, TYPES, app_with
 from scenarios.risks import accept_all_risks
 
@@ -16,7 +17,7 @@ import grail
 from grail import U64, Guarded, PooledApp, action
 from grail.contract.datatypes.abi.composites import GuardedCoinsType, NoteType
 from grail.contract.datatypes.abi.parsing import Scope, parse_parameter_type
-from grail.contract.datatypes.abi.scalars import APP, EXCHANGE, SCALARS, Internal
+from grail.contract.datatypes.abi.scalars import APP, SCALARS, Internal
 from grail.contract.language.texts import text_number
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput
@@ -49,6 +50,9 @@ def furnished(net):
     @cache
     def opened(name):
         value = first.get(name, 1 if name in {"u64", "u128", "i64"} else N)
+        if name == "exchange":  # it is stored as its adapter
+            usd, oil = (alice.issue(DEPTH, token).token for token in ("USD", "OIL"))
+            value = alice.deploy(Shop(left=usd, right=oil), name="SHOP")
         app = alice.deploy(app_with(TYPES[name]), items=[value])
         if inner := getattr(app, "inner", None):
             return app, inner.description, inner.reader, inner.views(inner.now())
@@ -107,6 +111,14 @@ def test_a_text_has_one_value_wherever_it_is_given(world, name):
         assert readings(world, name, text) == expected, text
 
 
+def test_an_exchange_is_read_as_its_adapter_wherever_it_is_given(world):
+    [stored] = world.opened("exchange")[0].state.items
+    for text in "SHOP", "SHOP.adapter", str(stored.token), str(stored.adapter):
+        assert readings(world, "exchange", text) == dict.fromkeys(READERS, stored.adapter.fe), text
+    for text in "GOLD", "bob", "UNKNOWN", "16":
+        assert readings(world, "exchange", text) == dict.fromkeys(READERS), text
+
+
 def test_a_seal_is_also_given_by_its_secret_and_no_error_repeats_that(world):
     readers = ["shell", "api", "csv"]  # in a deploy's list, a comma ends an item
     found = readings(world, "seal", json.dumps(dict(SECRET)), readers)
@@ -121,7 +133,6 @@ def test_a_seal_is_also_given_by_its_secret_and_no_error_repeats_that(world):
 def test_each_registered_type_is_tested_here(simulation):
     tested = {simulation.opened(name)[1].method("put").types["value"] for name in TYPES}
     tested.add(APP)  # the table of pairs reads it: it needs an app with an interface
-    tested.add(EXCHANGE)  # tests/grail/apps/exchange reads it: it needs a deployed exchange
     assert tested == {each for each in SCALARS.values() if not isinstance(each, Internal)}
 
 
