@@ -5,13 +5,12 @@ from __future__ import annotations
 from typing import Any, Self
 
 from grail.client.guards.names import can_pass_names_on
+from grail.contract.datatypes.abi.scalars import ADAPTER_NOTES
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import App, Contract
 from grail.runtime.web_wording import advice
 from grail.wallet.named_values import TokenName, extract_token
 from grail.wallet.names import NAME, Labels
-
-_SUFFIXES = {True: ", through an adapter", False: ", through an unverified adapter"}
 
 
 class AdaptedExchange(TokenName):
@@ -32,7 +31,7 @@ class AdaptedExchange(TokenName):
     @classmethod
     def from_exchange(cls, exchange: TokenName, adapter: App, *, is_verified: bool) -> Self:
         """Name an adapter. It `is_verified` if its class has compiled to its id."""
-        return cls(exchange + _SUFFIXES[is_verified], exchange.token, adapter)
+        return cls(exchange + ADAPTER_NOTES[is_verified], exchange.token, adapter)
 
     @property
     def contract(self) -> Contract:
@@ -53,7 +52,7 @@ class AdaptedExchange(TokenName):
 
 def strip_adapter_note(text: str) -> str:
     """Return the name of the exchange in the text of an `AdaptedExchange`. Other texts stay."""
-    return text.removesuffix(_SUFFIXES[True]).removesuffix(_SUFFIXES[False])
+    return text.removesuffix(ADAPTER_NOTES[True]).removesuffix(ADAPTER_NOTES[False])
 
 
 def choose_adapter_name(labels: Labels, exchange: App) -> str | None:

@@ -86,7 +86,7 @@ def _read_list_items(
     """Return the items of a list. The shell gives them as one comma-separated string."""
     values = [*value] if isinstance(value, list | tuple) else [] if value is None else [value]
     if isinstance(value, str):
-        values = [*split_on_commas(value)] or [""]
+        values = [*split_on_commas(value, method.types[item_names[0]])] or [""]
     if len(values) != len(item_names):
         problem = "is missing" if value is None else f"has {len(values)}: {as_given(value, 60)}"
         raise InvalidInput(

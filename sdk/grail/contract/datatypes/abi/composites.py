@@ -12,7 +12,14 @@ from typing import Any
 from grail.contract.datatypes.abi.defined import parse_none_cell
 from grail.contract.datatypes.abi.message_shape import MessageShape
 from grail.contract.datatypes.abi.names import Resolver
-from grail.contract.datatypes.abi.scalars import U64, Integer, parse_json_parts, parse_part_integer
+from grail.contract.datatypes.abi.scalars import (
+    ADAPTER_NOTES,
+    EXCHANGE,
+    U64,
+    Integer,
+    parse_json_parts,
+    parse_part_integer,
+)
 from grail.contract.datatypes.abi.types import (
     ID_BITS,
     AbiType,
@@ -34,8 +41,11 @@ _GROUPED_AMOUNT = re.compile(r"(?<![\w.])[0-9]{1,3}(?:,[0-9]{3}){1,9}(?:\.[0-9]+
 _THOUSANDS_GROUPED = re.compile(r"(?<![0-9])[0-9]{1,3}(?:,[0-9]{3}(?![\w:]))+")
 
 
-def split_on_commas(text: str) -> list[str]:
+def split_on_commas(text: str, item_type: AbiType | None = None) -> list[str]:
     """Split a comma-separated string into its stripped items."""
+    if item_type is EXCHANGE:  # an exchange is shown with a comma, which ends no item
+        for note in ADAPTER_NOTES.values():
+            text = text.replace(note, "")
     return [item.strip() for item in text.split(",")] if text.strip() else []
 
 
@@ -141,7 +151,7 @@ class ListOf(AbiType):
                 f"got {grouped[:60]!r}, which looks like one number, but a comma ends an item",
                 hint="write each number as digits only, such as 1000",
             )
-        items = split_on_commas(text)
+        items = split_on_commas(text, self.types[0])
         if len(self.types) == 1:
             return TextItems(map(self._parse_none_cells, items))
         rows = [tuple(map(str.strip, item.split(":"))) for item in items]

@@ -294,6 +294,10 @@ class _App(_Token):
         return TOKEN.brief(number, name_of) if number else "nobody"
 
 
+ADAPTER_NOTES = {True: ", through an adapter", False: ", through an unverified adapter"}
+"""What users read after an adapted exchange's name, by whether the adapter is verified."""
+
+
 class _Exchange(_App):
     """A `grail.Exchange`. Users pass and see the exchange, but its adapter is what is stored."""
 

@@ -113,7 +113,7 @@ def test_a_text_has_one_value_wherever_it_is_given(world, name):
 
 def test_an_exchange_is_read_as_its_adapter_wherever_it_is_given(world):
     [stored] = world.opened("exchange")[0].state.items
-    for text in "SHOP", "SHOP.adapter", str(stored.token), str(stored.adapter):
+    for text in "SHOP", "SHOP.adapter", str(stored), str(stored.token), str(stored.adapter):
         assert readings(world, "exchange", text) == dict.fromkeys(READERS, stored.adapter.fe), text
     for text in "GOLD", "bob", "UNKNOWN", "16":
         assert readings(world, "exchange", text) == dict.fromkeys(READERS), text
