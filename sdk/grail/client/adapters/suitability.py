@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from grail.client.exchanges.market import Quotes
 from grail.client.orders.deploying import iter_trial_runs
 from grail.contract.compiled.description import Description
@@ -31,6 +33,17 @@ def check_payees(exchange: Description, name: str) -> None:
                 payees = map(InputSources(path).find_input, (each.to for each in path.payments))
                 if Fact(Name.SIGNER, (0,)) in payees:
                     raise _make_lost_payment_error(name)
+
+
+def check_callee_payees(check_adapter_deploy: Callable[[], None], name: str) -> None:
+    """Raise `InvalidInput` if an app that the exchange calls would pay `to=` the adapter.
+
+    An adapter collects nothing, so the checks of its deploy reject every such payment.
+    """
+    try:
+        check_adapter_deploy()
+    except InvalidInput as exc:
+        raise _make_lost_payment_error(name) from exc
 
 
 def _make_lost_payment_error(name: str) -> InvalidInput:

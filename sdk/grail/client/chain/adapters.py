@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from grail.apps.pool.rules import Pool
 from grail.client.adapters.arguments import iter_exchange_arguments
 from grail.client.arguments.app_arguments import Arguments
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.app_reader import AppReader
-from grail.client.chain.apps import known_adapters, related_apps
+from grail.client.chain.apps import callee_checks, known_adapters, related_apps
 from grail.client.chain.apps.program_classes import list_exchange_classes_named
 from grail.client.chain.deployments import (
     Deployment,
@@ -130,10 +132,18 @@ async def read_adapters(
 
 async def read_adapter(wallet: Payer, exchange: AsyncDeployedApp) -> Deployment:
     """Compile and check the deploy of an exchange's adapter."""
+    from grail.client.adapters.suitability import check_callee_payees  # loads the compiler
+
     app = await choose_adapter_class(exchange)
     description = compile_class(app, progress=wallet.shown)
     values = {EXCHANGE_FIELD: exchange.contract.token}
-    return await read_deployment(wallet.session, app, description, values, {})
+    adapter = await read_deployment(wallet.session, app, description, values, {})
+    if any(
+        method.routes or method.has_requests for method in exchange.description.methods.values()
+    ):
+        check = partial(callee_checks.check_deploy, wallet.session, app, adapter.arguments.private)
+        check_callee_payees(check, exchange.name)
+    return adapter
 
 
 async def plan_adapter(session: Session, adapter: Deployment) -> AdapterTerms:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Any
 
 from grail.apps.exchange.adapter import make_adapter_class
@@ -10,7 +11,7 @@ from grail.calls.block_hooks import pause_hooks
 from grail.client.adapters.arguments import iter_exchange_arguments
 from grail.client.adapters.fixed_swaps import check_exchange_tokens
 from grail.client.adapters.naming import choose_adapter_name
-from grail.client.adapters.suitability import check_payees, check_trial_trades
+from grail.client.adapters.suitability import check_callee_payees, check_payees, check_trial_trades
 from grail.client.arguments.app_arguments import Arguments
 from grail.client.orders.deploying import TRIAL_SENDER
 from grail.contract.app_class.call import DEPLOY
@@ -25,6 +26,7 @@ from grail.protocol.charms.app import script_fe
 from grail.simulation.engine import adapters
 from grail.simulation.engine.other_apps import check_app_fields
 from grail.simulation.engine.world import AppState, Deployed, World, make_random_contract
+from grail.simulation.guards import callee_checks
 from grail.simulation.reading.markets import build_market
 
 
@@ -39,7 +41,10 @@ def build_adapter(world: World, exchange: AppState) -> PooledApp:
     adapter_class = make_adapter_class(exchange_class)
     trial = Deployed(adapter_class, make_random_contract(), world.directory)
     # A notebook may have edited the exchange's class since its deploy.
-    check_app_fields(world, trial, {EXCHANGE_FIELD: exchange.share_token})
+    numbers = {EXCHANGE_FIELD: exchange.share_token}
+    check_app_fields(world, trial, numbers)
+    if exchange.app.plain.uses_others:
+        check_callee_payees(partial(callee_checks.check_deploy, world, trial, numbers), name)
     fields: dict[str, Any] = {EXCHANGE_FIELD: world.directory.tokens[exchange.share_token]}
     return adapter_class(**fields)
 

@@ -106,6 +106,37 @@ def test_an_exchange_whose_payment_would_be_lost_gets_no_adapter(either, shop):
         alice.adapt(open_shop(alice, shop=shop))
 
 
+class Sponsor(grail.PooledApp):
+    token: Token
+
+    def start(self, tx: Call):
+        tx.pay_in(self.token, 1_000)
+
+    @action
+    def reward(self, tx: Call, receiver: grail.Owner):
+        tx.pay_out(self.token, 5, to=receiver)
+
+
+class RewardsItsSender(Shop):
+    sponsor: Sponsor
+
+    def _trade(self, tx, give, amount, get):
+        super()._trade(tx, give, amount, get)
+        if amount == 7:
+            tx.call(self.sponsor.reward(tx.sender))
+
+
+def test_an_exchange_whose_callee_would_pay_the_adapter_is_rejected_before_any_adapter(either):
+    alice = either.wallet("alice")
+    open_shop(alice)
+    sponsor = alice.deploy(Sponsor(token="OIL"))
+    alice.deploy(RewardsItsSender(left="USD", right="OIL", sponsor=sponsor), name="OILSHOP")
+    height = either.height
+    with pytest.raises(InvalidInput, match=r"OILSHOP.*to=tx\.sender"):
+        alice.deploy(make_basket())
+    assert (either.height, count_adapters(either)) == (height, 0)
+
+
 def test_an_argument_is_never_stored_unadapted(either):
     alice = open_shops(either)
     buyer = alice.deploy(make_buyer("OILSHOP"))
