@@ -23,6 +23,8 @@ from grail.contract.execution.plain.call import PlainCall
 from grail.contract.execution.plain.maps import get_map_writes
 from grail.errors import GrailError
 
+_NOT_COUNTED = "the action does not count it"
+
 
 class Arrival(Enum):
     """When a trial gives an app the units that a callee pays it."""
@@ -104,12 +106,11 @@ def iter_late_payment_risks[T](
         is_passed_on = waiting.affects_users or before.affects_users
         if users_shortfall and not (is_passed_on and _is_fixed_owner(trials, token, units)):
             loss = _describe_shortfall(users_shortfall, format_amount)
-            yield AppWarning(f"{label} {loss}: {cause}, so a later caller can get your part")
+            effect = "a later caller can get your part" if is_passed_on else _NOT_COUNTED
+            yield AppWarning(f"{label} {loss}: {cause}, so {effect}")
         elif missed_names := at_call.of_app - waiting.of_app - before.of_app:
-            yield AppWarning(
-                f"{label} stores a wrong value in {_join_names(missed_names)}: {cause}, so no "
-                "difference of balances counts it"
-            )
+            loss = f"stores a wrong value in {_join_names(missed_names)}"
+            yield AppWarning(f"{label} {loss}: {cause}, so {_NOT_COUNTED}")
 
 
 def _measure_shortfall[T](

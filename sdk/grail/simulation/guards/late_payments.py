@@ -49,7 +49,7 @@ def _iter_late_payments(plan: Plan) -> Iterator[tuple[int, int, int]]:
         if call.sender == state.app.owner:
             own_callee = call.state.share_token
         for owner, token, units in call.payments():
-            if owner == state.app.owner and token in state.tokens:
+            if owner == state.app.owner:
                 yield own_callee, token, units
 
 
@@ -63,6 +63,8 @@ class _SimulatedTrials:
     def compare(self, token: int, units: int, arrival: Arrival) -> Sequence[CallResult[int]]:
         plan = self.plan
         state = plan.state
+        if arrival is not Arrival.AT_CALL and token not in state.tokens:  # the app cannot keep it
+            return self._read_plan(plan), self._read_plan(plan)
         context = build_call_context(plan.world, state, plan.sender)
         match arrival:
             case Arrival.WAITING:

@@ -191,6 +191,22 @@ class Router(grail.PooledApp):
         tx.pay_out(get, tx.swap(exchange, give, amount, get=get, min_out=1))
 
 
+def test_an_output_that_a_router_can_never_collect_needs_a_preview(either):
+    class PaysMostLate(Native):
+        @action
+        def trade(self, tx: Call, give: Token, amount: U64, get: Token) -> None:
+            tx.pay_in(give, amount)
+            tx.pay_out(get, 1)
+            tx.pay_out(self.gold, amount - 1, to=tx.sender)
+
+    alice = either.wallet("alice")
+    exchange = alice.deploy(PaysMostLate(usd="USD", gold="GOLD"))
+    router = alice.deploy(Router)
+    with pytest.raises(InvalidInput, match="99 GOLD too little") as error:
+        alice.use(router.route(exchange, "USD", 100, "GOLD"))
+    assert error.value.error_code == "funds_at_risk"
+
+
 def test_an_event_and_a_result_name_the_exchange(either):
     class Announcer(Buyer):
         @action

@@ -81,6 +81,9 @@ class _ChainTrials:
 
     def compare(self, token: Asset, units: int, arrival: Arrival) -> Sequence[CallResult[Asset]]:
         app = self.planned.app
+        can_keep = token in {None, app.contract.token, *app.known_tokens()}
+        if arrival is not Arrival.AT_CALL and not can_keep:
+            return self._read_plan(self.planned), self._read_plan(self.planned)
         match arrival:
             case Arrival.WAITING:
                 payment = _add_units(Coin(NO_COIN, TxOut(CARRIER, app.script)), token, units)
