@@ -138,9 +138,8 @@ async def read_adapter(wallet: Payer, exchange: AsyncDeployedApp) -> Deployment:
     description = compile_class(app, progress=wallet.shown)
     values = {EXCHANGE_FIELD: exchange.contract.token}
     adapter = await read_deployment(wallet.session, app, description, values, {})
-    if any(
-        method.routes or method.has_requests for method in exchange.description.methods.values()
-    ):
+    methods = exchange.description.methods.values()
+    if any(method.routes or method.has_requests for method in methods):
         check = partial(callee_checks.check_deploy, wallet.session, app, adapter.arguments.private)
         check_callee_payees(check, exchange.name)
     return adapter

@@ -18,7 +18,7 @@ from grail.client.guards.late_payments import (
     iter_late_payment_risks,
 )
 from grail.contract.app_class.other_apps.links import Invoke
-from grail.contract.compiled.description import Outcome
+from grail.contract.compiled.execution_paths import Outcome
 from grail.contract.datatypes.bytes32.halves import join_field_pieces
 from grail.contract.datatypes.maps.witness import is_own_access_input
 from grail.contract.execution.plain.around import PromptPayments, walk_nested_calls
@@ -172,7 +172,8 @@ class _ChainTrials:
             for owner, number, units in run.payments(run.own[0]):
                 if owner in self.users:
                     gains[number or None] += units
-        tokens = {None: None, app.contract.token.fe: app.contract.token, **app.tokens}
+        tokens: dict[int | None, Asset] = {None: None, app.contract.token.fe: app.contract.token}
+        tokens.update(app.tokens.items())
         return CallResult(
             {tokens[number]: units for number, units in gains.items() if number in tokens},
             group_plain_values(app.description.coins, tx, self.users),
