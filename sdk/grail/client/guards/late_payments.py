@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from enum import Enum, auto
-from typing import NamedTuple, Protocol
+from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from grail.client.guards.leaf_values import collect_numbers, iter_field_leaves, iter_row_leaves
 from grail.client.guards.name_clashes import AppWarning
@@ -19,9 +19,11 @@ from grail.contract.datatypes.abi.scalars import OWNER, Internal
 from grail.contract.datatypes.abi.types import Leaf
 from grail.contract.datatypes.maps.journal import MapShape, Numbers
 from grail.contract.execution.debug.recorded import CoinNumbers
-from grail.contract.execution.plain.call import PlainCall
 from grail.contract.execution.plain.maps import get_map_writes
 from grail.errors import GrailError
+
+if TYPE_CHECKING:  # it loads the tracer, which most commands do not need
+    from grail.contract.execution.plain.call import PlainCall
 
 _NOT_COUNTED = "the action does not count it"
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from grail.client.chain.apps.payee_checks import iter_payments
 from grail.client.guards.late_payments import (
@@ -22,7 +22,6 @@ from grail.contract.compiled.execution_paths import Outcome
 from grail.contract.datatypes.bytes32.halves import join_field_pieces
 from grail.contract.datatypes.maps.witness import is_own_access_input
 from grail.contract.execution.plain.around import PromptPayments, walk_nested_calls
-from grail.contract.execution.plain.call import PlainCall
 from grail.display import amount
 from grail.display.amounts import SATS_DENOMINATION
 from grail.draft.app_call import NO_COIN, AppOnChain, Called, Planned
@@ -32,6 +31,9 @@ from grail.protocol.charms.app import App, script_fe
 from grail.types import TxOut
 from grail.wallet.coins import Coin
 from grail.zk.r1cs import MODULUS
+
+if TYPE_CHECKING:  # it loads the tracer, which most commands do not need
+    from grail.contract.execution.plain.call import PlainCall
 
 type Asset = App | None
 """A token, or None for sats."""
