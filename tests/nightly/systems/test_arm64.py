@@ -26,6 +26,10 @@ pytestmark = [
     pytest.mark.nightly,
     pytest.mark.long,
     pytest.mark.skipif(platform.machine() != "x86_64", reason="compares arm64 with x86-64"),
+    pytest.mark.skipif(
+        not (shutil.which("qemu-aarch64") and shutil.which("aarch64-linux-gnu-g++")),
+        reason="needs Debian's qemu-user and g++-aarch64-linux-gnu",
+    ),
 ]
 
 TARGET = "aarch64-unknown-linux-gnu"
@@ -100,9 +104,19 @@ def install(cargo, site):
     run(from_conda_forge(f"python={PYTHON}") / "bin/python", "-m", "compileall", "-q", site)
 
 
+def test_arm64_makes_the_proofs_that_arkworks_keys_make():
+    # The crate's tests never call Python, so its symbols may stay undefined.
+    output = run(
+        *("cargo", "test", "--locked", "--release", "--lib", "--ignore-rust-version"),
+        *("--manifest-path", "sdk/native/Cargo.toml", "--features", "pyo3/extension-module"),
+        "key_forms_tests",
+        env=cargo_variables()
+        | {"RUSTFLAGS": "-C link-arg=-Wl,--unresolved-symbols=ignore-in-object-files"},
+    )
+    assert "both_forms_give_the_same_proofs ... ok" in output
+
+
 def test_arm64_computes_what_x86_64_does(tmp_path, vectors, capsys):
-    if not (shutil.which(QEMU[0]) and shutil.which("aarch64-linux-gnu-g++")):
-        pytest.skip("needs Debian's qemu-user and g++-aarch64-linux-gnu")
     cargo, site = cargo_variables(), tmp_path / "site"
     install(cargo, site)
     python = from_conda_forge(f"python={PYTHON}", platform="linux-aarch64") / "bin/python"
