@@ -16,7 +16,7 @@ from pathlib import Path
 
 import reference
 
-from grail.apps.shipped import network_apps
+from grail.apps.shipped import compile_network_apps
 from grail.contract.circuits.ceremony.layout import list_circuits
 from grail.zk import phase2
 
@@ -29,7 +29,9 @@ def timed[T](work: Callable[..., T], *arguments: object) -> tuple[T, float]:
 
 def main(ptau: Path, chosen: list[str]) -> None:
     """Print a line for each action."""
-    circuits = {f"{each.app}/{each.action}": each.r1cs for each in list_circuits(network_apps())}
+    circuits = {
+        f"{each.app}/{each.action}": each.r1cs for each in list_circuits(compile_network_apps())
+    }
     powers = phase2.PowersOfTau(
         ptau.read_bytes(), max(map(phase2.compute_min_ptau_power, circuits.values()))
     )

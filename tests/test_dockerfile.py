@@ -16,7 +16,7 @@ import pytest
 from docker.utils.build import exclude_paths
 
 from grail.commands.docs import list_pages
-from grail_devnet.backend.bitcoind_process import free_ports
+from grail_devnet.backend.bitcoind_process import reserve_free_ports
 
 ROOT = Path(__file__).resolve().parents[1]
 
@@ -99,7 +99,7 @@ def test_jupyterlab_starts_and_prints_a_link(tmp_path: Path) -> None:
     environment = {**os.environ, "HOME": str(tmp_path), "PYTHONPATH": str(ROOT / "docker")}
     environment["PATH"] = f"{Path(sys.executable).parent}:{environment['PATH']}"
     environment.pop("JUPYTER_TOKEN", None)
-    with free_ports(1) as (port,):
+    with reserve_free_ports(1) as (port,):
         pass
     command = [sys.executable, "-c", f"import lab; lab.main({port})", "--ip=127.0.0.1"]
     if os.geteuid() == 0:  # in the container it has a user of its own

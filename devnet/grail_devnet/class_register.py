@@ -23,12 +23,12 @@ from grail.storage import class_list
 from grail.storage.class_list import ExerciseName, Progress, Student
 from grail.storage.store import FAUCET, Store
 from grail.types import XOnlyKey
-from grail.user_input.name_checks import at_a_glance, foreign
-from grail.user_input.short_repr import as_given
+from grail.user_input.name_checks import describe_non_ascii, fold_lookalikes
+from grail.user_input.short_repr import format_input
 from grail.wallet import account, class_names, names
 from grail.wallet.class_names import ClassNames, hash_wallet_claim, qualify_with_student
 from grail.wallet.names import Labels
-from grail.wallet.payee import scripts
+from grail.wallet.payee import map_scripts_to_names
 
 TEACHER = "teacher"
 
@@ -89,7 +89,7 @@ class ClassRegister:
         if student is not None and name in {None, student.name}:
             return student
         taken_names = {
-            at_a_glance(used_name): used_name
+            fold_lookalikes(used_name): used_name
             for other_id, classmate in self.students.items()
             for used_name in classmate.names
             if other_id != student_id
@@ -99,14 +99,14 @@ class ClassRegister:
             name = next(
                 candidate
                 for candidate in default_names
-                if at_a_glance(candidate) not in taken_names
+                if fold_lookalikes(candidate) not in taken_names
             )
         if not account.NAME.fullmatch(name):
             raise InvalidInput(
-                f"name: got {as_given(name, 40)}{foreign(name)}",
+                f"name: got {format_input(name, 40)}{describe_non_ascii(name)}",
                 hint='use 1 to 32 of a-z, 0-9, dash and underscore, as in name="ann"',
             )
-        if similar_name := taken_names.get(at_a_glance(name)):
+        if similar_name := taken_names.get(fold_lookalikes(name)):
             raise Refused(
                 "NameTaken",
                 f"the name {similar_name} is already taken in this class",
@@ -138,7 +138,7 @@ class ClassRegister:
         self._labels.read()
         wallets = {
             qualify_with_student(name, TEACHER, wallet=True): script
-            for script, name in scripts(self.store, REGTEST).items()
+            for script, name in map_scripts_to_names(self.store, REGTEST).items()
         }
         if self._faucet is not None:
             wallets[qualify_with_student(self._faucet.name, TEACHER)] = self._faucet.script

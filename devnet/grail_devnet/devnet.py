@@ -28,7 +28,7 @@ from grail.client.keys.folder import read_folder_path
 from grail.client.keys.network import NetworkKeys
 from grail.contract.circuits.compiler import CompiledApp
 from grail.display import Cell, Renderable, notebook
-from grail.display.progress import showing
+from grail.display.progress import open_progress_bar
 from grail.errors import GrailError, InvalidInput, Unavailable
 from grail.node.cluster_limits import DEFAULT_UNCONFIRMED, check_max_unconfirmed
 from grail.node.node import Node
@@ -43,15 +43,15 @@ from grail.storage.network_file import (
     REVERT_FAILED_FILE,
     NetworkFile,
     find,
-    folder_of,
     format_busy_manager_hint,
     format_start_command,
+    get_network_folder,
+    get_networks_root,
     load,
-    networks_folder,
     start_time,
 )
 from grail.types import BlockHash
-from grail.user_input.quantities import limit, whole
+from grail.user_input.quantities import read_integer, read_optional_limit
 from grail.views.replicas import Replica
 from grail_devnet.backend import backends, bitcoind_process, systems
 from grail_devnet.backend.processes import Process, ProcessBackend
@@ -150,15 +150,15 @@ class Devnet(Renderable, FaultControls, RosterControls):
         if deploy:
             check_provable(operators, quorum)
         check_quorum(operators, quorum)
-        max_unconfirmed = whole(max_unconfirmed, "calls")
+        max_unconfirmed = read_integer(max_unconfirmed, "calls")
         check_max_unconfirmed(max_unconfirmed)
         miner.check_block_time(block_time)
         check_peer_port(peer_port, node_port, containers=containers)
         notebook.end_earlier_run()
         if folder is None:
-            clear_unnamed(networks_folder())
+            clear_unnamed(get_networks_root())
         name = name or f"py-{os.getpid()}-{secrets.token_hex(3)}"
-        path = folder or folder_of(name)
+        path = folder or get_network_folder(name)
         external_node = UsersNode(node, cookie, wallet).validate_options(
             path,
             block_time,
@@ -184,7 +184,7 @@ class Devnet(Renderable, FaultControls, RosterControls):
             check_outside_folder(path, "folder of keys", keys := read_folder_path(keys))
             plan = replace(plan, keys=NetworkKeys.from_folder(keys, show_progress=progress is None))
         if notice := saved_states.set_aside(path):
-            notebook.note(notice)
+            notebook.show_note(notice)
         self._claim = claim = Claim.take(path, daemon=daemon)
         try:
             backend = backends.choose_backend(
@@ -199,7 +199,7 @@ class Devnet(Renderable, FaultControls, RosterControls):
             self, shut_down_network, claim, backend, self._portal, self._nodes
         )
         try:
-            with showing("devnet", plan.operators + 7, shown=progress is None) as bar:
+            with open_progress_bar("devnet", plan.operators + 7, shown=progress is None) as bar:
                 report_progress = progress or bar
                 if claim.stale:
                     report_progress("cleaning up a devnet that ended without `down`")
@@ -248,7 +248,7 @@ class Devnet(Renderable, FaultControls, RosterControls):
         """
         self = cls.__new__(cls)
         self._start_from_folder(
-            folder or folder_of(name), salvage, bitcoind, progress, daemon=daemon
+            folder or get_network_folder(name), salvage, bitcoind, progress, daemon=daemon
         )
         self._salvaged = True
         return self
@@ -277,14 +277,14 @@ class Devnet(Renderable, FaultControls, RosterControls):
         Raises `Unavailable` if there is no such network, `InvalidInput` if the network runs, and
         `DecodeError` if its files are damaged.
         """
-        path = folder or folder_of(name)
+        path = folder or get_network_folder(name)
         new_name = name if folder is None else None
         self = cls.__new__(cls)
         self._start_from_folder(path, resume, bitcoind, progress, daemon=daemon, name=new_name)
         self.folder.stopped.unlink(missing_ok=True)
         self._claim.stopped = self._stays = True
         if not daemon and (advice := format_upgrade_advice(self.file)):
-            notebook.note(advice)
+            notebook.show_note(advice)
         return self
 
     def _start_from_folder(
@@ -312,7 +312,7 @@ class Devnet(Renderable, FaultControls, RosterControls):
             (path / REVERT_FAILED_FILE).unlink(missing_ok=True)
             if old_file.manager == manager:  # else others would take the devnet for running
                 replace(load(path), manager=ENDED).save()
-            with showing("devnet", 2, shown=progress is None) as bar:
+            with open_progress_bar("devnet", 2, shown=progress is None) as bar:
                 report_progress = progress or partial(show_on_bar, bar)
                 file = self._portal.call(
                     start_network, old_file, backend, bitcoind, report_progress, manager
@@ -430,8 +430,8 @@ class Devnet(Renderable, FaultControls, RosterControls):
 
         Raises `InvalidInput` for an address of another chain, or an amount below the dust limit.
         """
-        payments = [(address, whole(sats))]
-        rate = limit(fee_rate, "sat/vB")
+        payments = [(address, read_integer(sats))]
+        rate = read_optional_limit(fee_rate, "sat/vB")
         return self._portal.call(self._open_faucet().pay, payments, confirm=confirm, fee_rate=rate)
 
     def mine(self, blocks: int = 1, *, min_fee_rate: int | None = None) -> list[BlockHash]:
@@ -439,9 +439,9 @@ class Devnet(Renderable, FaultControls, RosterControls):
 
         With `min_fee_rate`, in sat/vB, cheaper transactions stay in the mempool.
         """
-        rate = None if min_fee_rate is None else whole(min_fee_rate, "sat/vB")
+        rate = None if min_fee_rate is None else read_integer(min_fee_rate, "sat/vB")
         faucet = self._open_faucet()
-        return self._portal.call(faucet.mine, whole(blocks, "blocks"), min_fee_rate=rate)
+        return self._portal.call(faucet.mine, read_integer(blocks, "blocks"), min_fee_rate=rate)
 
     def _open_faucet(self) -> Faucet:
         network = self.configuration.network
@@ -462,7 +462,7 @@ class Devnet(Renderable, FaultControls, RosterControls):
         return self._portal.call(self._deploy_zkbtc, app or zkbtc(self.folder, self.file.bundles))
 
     async def _deploy_zkbtc(self, app: CompiledApp) -> Deployed:
-        sockets = clusters.sockets(self.file.operators)
+        sockets = clusters.open_socket_transport(self.file.operators)
         roster_view = RosterShown.from_fields((await sockets.ask(0, Frame(ROSTER_VIEW))).unwrap())
         if roster_view.state is None:
             raise Unavailable("the operators have not agreed on a roster")
@@ -551,7 +551,7 @@ class Devnet(Renderable, FaultControls, RosterControls):
         The network ends with this process, like a new network. Raises `InvalidInput` if there is a
         network with this name, and the same errors as `start()`.
         """
-        path = folder_of(name)
+        path = get_network_folder(name)
         with hold_state_lock(path):
             if path.exists():
                 raise InvalidInput(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from grail.apps.shipped import shipped
+from grail.apps.shipped import compile_shipped_apps
 from grail.calls.sync_calls import Portal
 from grail.connection.connection import Connection, check_history
 from grail.errors import NotOnThisNetwork
@@ -43,7 +43,9 @@ class GuestConnection(Connection):
         portal = Portal()
         try:
             file = self.session.file
-            session = portal.call(Session.open, file, shipped(), history, self.session.store)
+            session = portal.call(
+                Session.open, file, compile_shipped_apps(), history, self.session.store
+            )
         except BaseException:
             portal.close()
             raise

@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from grail.errors import GrailError, InvalidInput, Unavailable
-from grail.storage.private_files import private_folder, write_private
+from grail.storage.private_files import ensure_private_folder, write_private
 from grail.user_input.text_files import decode_text
 
 FILES: Final = Path("/opt/grail/files")
@@ -109,7 +109,7 @@ def configure_machine() -> None:
         UPLOADED_HOME / "settings.json"
     )
     _copy_home()
-    private_folder(CREDENTIALS.parent)
+    ensure_private_folder(CREDENTIALS.parent)
     _renew_credentials()
     _renew_password()
     write_private(SETTINGS, json.dumps(settings, indent=1).encode())

@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from grail.apps.shipped import shipped
+from grail.apps.shipped import compile_shipped_apps
 from grail.apps.zkbtc.roster import check_provable
 from grail.client.chain.founding import publish_deploy
 from grail.client.chain.rosters import publish_roster
@@ -25,7 +25,7 @@ from grail.protocol.roster.state import RosterState, Seat
 from grail.quorum import notices
 from grail.quorum.transport import Host, HttpTransport
 from grail.storage.hashed_files import HashedFiles
-from grail.storage.private_files import private_folder, write_private
+from grail.storage.private_files import ensure_private_folder, write_private
 from grail.types import Txid
 from grail_enclave.system.sockets import address
 from grail_host.founding import first_roster, next_roster
@@ -301,7 +301,9 @@ async def publish_agreed_roster(folder: OperatorFolder, fee_rate: int | None = N
             raise _make_not_ready_error(
                 folder, first_roster.find_founding_blocker(policy, board.statements, owners)
             )
-        apps = shipped().with_bundles(charter.bundles, HashedFiles(folder / "files").get)
+        apps = compile_shipped_apps().with_bundles(
+            charter.bundles, HashedFiles(folder / "files").get
+        )
         async with folder.make_node_client() as node:
             deployment = await publish_deploy(
                 node, policy, apps.zkbtc, state.roster, account, fee_rate=fee_rate
@@ -322,7 +324,7 @@ async def publish_agreed_roster(folder: OperatorFolder, fee_rate: int | None = N
         charter,
         node_settings.url,
         node_settings.cookie,
-        folder=private_folder(folder / "wallet"),
+        folder=ensure_private_folder(folder / "wallet"),
         urls=[card.url for card in board.list_contacts()],
     )
     session = await invites.open_session(network.file)

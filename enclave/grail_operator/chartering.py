@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from grail.apps.shipped import network_apps
+from grail.apps.shipped import compile_network_apps
 from grail.apps.zkbtc.roster import check_provable
 from grail.bitcoin.network import REGTEST
 from grail.client.chain.founding import build_configuration
@@ -27,7 +27,7 @@ from grail.protocol.founding.charter import Charter, Invite, check_distinct
 from grail.protocol.requests.attesting import Attesting
 from grail.protocol.requests.configuration import check_quorum
 from grail.storage.hashed_files import HashedFiles
-from grail.storage.private_files import private_folder
+from grail.storage.private_files import ensure_private_folder
 from grail_operator import consent, emulated, wallet
 from grail_operator.board import Known
 from grail_operator.folder import OperatorFolder
@@ -106,7 +106,7 @@ class CharterShown(Renderable):
 def _load_network_bundles(inputs: FounderInputs) -> tuple[tuple[bytes, ...], Keys | None]:
     """Return the bundles of the network's apps, with the verified keys of the ceremony."""
     if inputs.keys is None:
-        return tuple(app.bundle.serialize() for app in network_apps()), None
+        return tuple(app.bundle.serialize() for app in compile_network_apps()), None
     network_keys = NetworkKeys.from_folder(inputs.keys, show_progress=inputs.progress)
     return network_keys.bundles, network_keys.ceremony
 
@@ -207,7 +207,7 @@ async def check_node_chain(node: Node, charter: Charter) -> None:
 
 def save_charter(folder: OperatorFolder, summary: CharterShown) -> None:
     """Store a checked charter, with the files that the host will serve."""
-    files = HashedFiles(private_folder(folder / "files"))
+    files = HashedFiles(ensure_private_folder(folder / "files"))
     for key in () if summary.keys is None else summary.keys.keys:
         files.put(key.read())
     files.put(summary.charter.serialize())

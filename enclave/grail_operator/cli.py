@@ -13,7 +13,7 @@ import typer
 
 from grail.commands.command_groups import make_help_group_class
 from grail.commands.shared_options import FeeRate, format_epilog, print_result
-from grail.commands.terminal import READ_EXITS, SIGNING_EXITS, Json, emit, print_note
+from grail.commands.terminal import READ_EXITS, SIGNING_EXITS, Json, print_json_or_text, print_note
 from grail.errors import InvalidInput, Unavailable
 from grail_devnet.backend.systems import require_linux
 
@@ -144,7 +144,9 @@ def init(
     card, chain = _run_coroutine(initialization.init_operator(folder, options))
     account = None if chain is None else wallet.load_or_create_account(folder, chain)
     summary = {"card": card.text(), "fingerprint": card.fingerprint, "home": str(folder.path)}
-    emit(summary | {"wallet": account and account.address}, as_json=as_json, text=card.text())
+    print_json_or_text(
+        summary | {"wallet": account and account.address}, as_json=as_json, text=card.text()
+    )
     if not as_json:
         print_note(f"{card.name}'s folder is {folder.path}\ncard {card.fingerprint}")
         if account is not None:
@@ -202,7 +204,7 @@ def found(
             _open_operator_folder(home), inputs, quorum, depth, max_unconfirmed
         )
     )
-    emit(summary.as_dict(), as_json=as_json, text=summary.charter.text())
+    print_json_or_text(summary.as_dict(), as_json=as_json, text=summary.charter.text())
     if not as_json:
         print_note(str(summary))
 
@@ -271,7 +273,9 @@ def run(
             summary = chartering.CharterShown(
                 _run_coroutine(runner.accept_charter(folder, options, print_note))
             )
-        emit(summary.as_dict(), as_json=as_json, text=f"{folder.path} is ready to run")
+        print_json_or_text(
+            summary.as_dict(), as_json=as_json, text=f"{folder.path} is ready to run"
+        )
         return
     log_to_stderr()
     runner.run_operator(folder, options, print_note)
@@ -286,7 +290,7 @@ def publish(*, fee_rate: FeeRate = None, home: Home = None, as_json: Json = Fals
     txid = _run_coroutine(changes.publish_agreed_roster(folder, fee_rate))
     k = folder.require_charter().policy.network.k
     text = f"published in transaction {txid}\nThe roster takes effect after {k} blocks."
-    emit({"txid": str(txid), "blocks": k}, as_json=as_json, text=text)
+    print_json_or_text({"txid": str(txid), "blocks": k}, as_json=as_json, text=text)
 
 
 @verbs.command(epilog=format_epilog("operator status --wait", READ_EXITS))
@@ -365,7 +369,7 @@ def propose(
         _read_cards(add), remove or (), quorum, builds or (), images, drop_build or ()
     )
     summary = _run_coroutine(changes.create_proposal(_open_operator_folder(home), change))
-    emit(summary.as_dict(), as_json=as_json, text=summary.proposal.text())
+    print_json_or_text(summary.as_dict(), as_json=as_json, text=summary.proposal.text())
     if not as_json:
         print_note(f"{summary}\nYou have not agreed yet. The newcomers agree first.")
 
@@ -434,7 +438,7 @@ def leave(
         f"`grail operator status{folder.home_option}` says that you can stop.\n"
         f"A member proposes the change: grail operator propose --remove {name}"
     )
-    emit({"name": name, "leaving": not stay}, as_json=as_json, text=text)
+    print_json_or_text({"name": name, "leaving": not stay}, as_json=as_json, text=text)
 
 
 @verbs.command(epilog=format_epilog("operator withdraw tb1p...", READ_EXITS))
@@ -462,7 +466,7 @@ def withdraw(
         f"paid {payment.sats:,} sats in transaction {payment.txid}, "
         f"for a fee of {payment.fee:,} sats"
     )
-    emit(
+    print_json_or_text(
         {"txid": str(payment.txid), "sats": payment.sats, "fee": payment.fee},
         as_json=as_json,
         text=text,

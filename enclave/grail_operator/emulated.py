@@ -18,16 +18,16 @@ from grail.errors import FoundingInvalid, InvalidInput
 from grail.protocol.attestation.root import Root
 from grail.protocol.founding.charter import Charter
 from grail.protocol.requests.attesting import Image
-from grail.storage.private_files import private_folder, write_private
+from grail.storage.private_files import ensure_private_folder, write_private
 from grail_devnet.aws import kms_service
 from grail_devnet.aws.kms_keys import KmsKey
 from grail_devnet.aws.nsm_authority import Authority, Holder
-from grail_devnet.aws.nsm_module import now
+from grail_devnet.aws.nsm_module import read_system_clock
 from grail_devnet.backend import sandbox
-from grail_devnet.backend.bitcoind_process import free_ports
-from grail_devnet.backend.processes import ProcessBackend, python
+from grail_devnet.backend.bitcoind_process import reserve_free_ports
+from grail_devnet.backend.processes import ProcessBackend, build_module_command
 from grail_devnet.image import launch
-from grail_devnet.image.measure import measure
+from grail_devnet.image.measure import measure_image
 from grail_devnet.network.launcher import Launcher
 from grail_devnet.network.state import MAX_SOCKET_PATH, StateFolder
 from grail_operator.folder import OperatorFolder
@@ -57,15 +57,15 @@ def make_image(folder: OperatorFolder) -> Image:
             "a socket",
             hint="specify a shorter path with --home",
         )
-    private_folder(state.path)
+    ensure_private_folder(state.path)
     if state.image.exists():
-        launch.removed(state.image)
-    return launch.made(state.image).registers
+        launch.remove_folder(state.image)
+    return launch.write_image(state.image).registers
 
 
 def generate_authority() -> tuple[bytes, bytes]:
     """Make a certificate authority. Returns its secret for a charter, and its root's SHA-256."""
-    authority = Authority.draw(now())
+    authority = Authority.draw(read_system_clock())
     return json.dumps(authority.zone.to_dict()).encode(), Root.from_pem(authority.root_pem).sha256
 
 
@@ -87,7 +87,7 @@ class EmulatedHardware:
 
     def __init__(self, folder: OperatorFolder, charter: Charter) -> None:
         self._state = state = _get_state_folder(folder)
-        image = measure(state.image)
+        image = measure_image(state.image)
         build = folder.read_card().build
         if image.registers != build:
             raise FoundingInvalid(
@@ -109,10 +109,10 @@ class EmulatedHardware:
         launcher = self._launcher
         for missing_feature in launcher.sandbox.missing:
             log.warning("the enclave is not isolated from this machine: %s", missing_feature)
-        private_folder(state.store(NODE_NAME).parent)
-        private_folder(state.socket(NODE_NAME).parent)
+        ensure_private_folder(state.store(NODE_NAME).parent)
+        ensure_private_folder(state.socket(NODE_NAME).parent)
         self._backend = ProcessBackend(state.path)
-        with contextlib.closing(self._backend), free_ports(1) as (port,):
+        with contextlib.closing(self._backend), reserve_free_ports(1) as (port,):
             if state.credentials(NODE_NAME).exists():  # it is written last
                 kms_service.set_port(state.kms, port)
             else:
@@ -140,7 +140,9 @@ class EmulatedHardware:
         while True:
             if self._has_ended("devices"):
                 arguments = launcher.modules_again([NODE_NAME], keys=True).arguments
-                backend.start(NODE_NAME, {"devices": python("grail_devnet.nsm", *arguments)})
+                backend.start(
+                    NODE_NAME, {"devices": build_module_command("grail_devnet.nsm", *arguments)}
+                )
             is_listening = self._state.module_socket(NODE_NAME).is_socket()
             if is_listening and self._has_ended("enclave"):
                 backend.start(NODE_NAME, {"enclave": launcher.enclave(NODE_NAME)})

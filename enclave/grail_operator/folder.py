@@ -40,9 +40,9 @@ from grail.protocol.founding.proposal import Proposal
 from grail.protocol.founding.text import Document
 from grail.storage.private_files import (
     check_private,
+    get_state_root,
+    make_unwritable_error,
     read_private,
-    state_root,
-    unwritable,
     write_private,
 )
 from grail_host.runtime.settings import NodeSettings, Settings, read_settings
@@ -92,7 +92,7 @@ class OperatorFolder:
     @classmethod
     def from_path(cls, path: Path | None) -> Self:
         """Return the folder at this path, or at the default one. It need not exist."""
-        return cls(state_root() / "operator" if path is None else path.expanduser().resolve())
+        return cls(get_state_root() / "operator" if path is None else path.expanduser().resolve())
 
     @classmethod
     def open(cls, path: Path | None) -> Self:
@@ -234,7 +234,7 @@ class OperatorFolder:
         try:
             handle = os.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
         except OSError as exc:
-            raise unwritable(path, exc) from exc
+            raise make_unwritable_error(path, exc) from exc
         try:
             yield handle
         finally:

@@ -18,7 +18,7 @@ from grail.node.own_node import LOGIN, NodeChain, check_node_requirements, move_
 from grail.protocol.attestation.builds import read_build
 from grail.protocol.founding.card import Card, check_name, port_of
 from grail.protocol.requests.attesting import Image, check_images
-from grail.storage.private_files import create_private, private_folder, write_private
+from grail.storage.private_files import create_private, ensure_private_folder, write_private
 from grail_host.runtime.certificate import generate_tls_identity, read_certificate
 from grail_host.runtime.settings import NodeSettings
 from grail_operator import emulated
@@ -89,7 +89,7 @@ async def init_operator(folder: OperatorFolder, options: InitOptions) -> tuple[C
     if options.node is None and options.build is None:
         raise InvalidInput("no Bitcoin node was specified", hint="add --node URL --cookie FILE")
     build = None if options.build is None else read_image_pcrs(options.build)
-    private_folder(folder.path)
+    ensure_private_folder(folder.path)
     with folder.hold_lock():
         old_card = _find_existing_card(folder)
         if old_card is not None and folder.read_charter() is not None:

@@ -19,7 +19,7 @@ from grail.node.node import Node
 from grail.protocol.founding.charter import Charter, Invite
 from grail.protocol.founding.notice import MAX_NOTICE
 from grail.quorum import notices
-from grail.storage.private_files import private_folder, write_private
+from grail.storage.private_files import ensure_private_folder, write_private
 from grail_host.process import BackgroundLoop, HostProcess
 from grail_host.runtime.certificate import read_certificate
 from grail_host.runtime.settings import NodeSettings, Settings
@@ -138,7 +138,9 @@ def _prepare_host_settings(folder: OperatorFolder, charter: Charter) -> dict[str
         "node": config.node,
         "configuration": str(folder / "configuration.json"),
         "bundles": [str(folder / "zkbtc.bundle")],
-        **{name: str(private_folder(folder / name)) for name in ("journal", "apps", "files")},
+        **{
+            name: str(ensure_private_folder(folder / name)) for name in ("journal", "apps", "files")
+        },
         "public": {
             "url": folder.read_card().url,
             "address": config.address,

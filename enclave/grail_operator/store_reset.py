@@ -12,7 +12,7 @@ from grail.bitcoin.addresses import Roster
 from grail.connection import invites
 from grail.errors import InvalidInput
 from grail.node.node import Node
-from grail.storage.private_files import private_folder
+from grail.storage.private_files import ensure_private_folder
 from grail.storage.store import MemoryStore
 from grail_host.founding import first_roster, handover, next_roster
 from grail_host.founding.progress import StatementInvalid
@@ -123,7 +123,7 @@ async def reset_enclave_store(
             "the stored notices do not include this enclave's key, which may be in the roster",
             hint=OMIT_AFRESH_HINT,
         )
-    backup_folder = private_folder(folder / f"earlier-{secrets.token_hex(4)}")
+    backup_folder = ensure_private_folder(folder / f"earlier-{secrets.token_hex(4)}")
     for name in (*emulated.STATE_FOLDERS, "proposal", "proposed", "leaving", *wallet.NETWORK_FILES):
         if (folder / name).exists():
             (folder / name).rename(backup_folder / name.rpartition("/")[2])

@@ -14,7 +14,7 @@ from grail.node.node import Node
 from grail.node.own_node import CHAINS, check_node_requirements
 from grail.protocol.charms import spell
 from grail.storage.network_file import FILE as FILE_NAME
-from grail.storage.private_files import private_folder
+from grail.storage.private_files import ensure_private_folder
 from grail.storage.store import WALLETS, DiskStore
 from grail.types import OutPoint, Sats, Txid, TxOut
 from grail.user_input import pasted_text, quantities
@@ -46,7 +46,7 @@ class SweepResult(NamedTuple):
 
 def open_wallet_store(folder: OperatorFolder) -> DiskStore:
     """Return the wallet's files."""
-    return DiskStore.open(private_folder(folder / "wallet"))
+    return DiskStore.open(ensure_private_folder(folder / "wallet"))
 
 
 def load_or_create_account(folder: OperatorFolder, chain: Chain) -> Account:
@@ -129,7 +129,7 @@ async def sweep_plain_coins(
             "a link with an amount is not supported",
             hint="pass only the address: it receives all sats",
         )
-    script = parse_address(pasted_text.address(to), account.chain.hrp)
+    script = parse_address(pasted_text.read_pasted_address(to), account.chain.hrp)
     plain_coins = await _fetch_plain_coins(node, account)
     coins = [coin for coin in plain_coins if coin.outpoint != exclude]
     if plain_coins and not coins:

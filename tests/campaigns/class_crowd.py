@@ -66,13 +66,13 @@ def start_notebook(**variables: str) -> Iterator[ProcessPoolExecutor]:
 @contextmanager
 def share_devnet(page: str) -> Iterator[str]:
     """Run the page's command, and yield the URL that students join."""
-    from grail_devnet.backend.bitcoind_process import free_ports
+    from grail_devnet.backend.bitcoind_process import reserve_free_ports
 
     [up] = re.findall(r"^    grail (devnet up .*) --share$", page, re.MULTILINE)
     with ExitStack() as stack:
         subprocess.run([GRAIL, *shlex.split(up)], check=True, stdout=subprocess.DEVNULL)
         stack.callback(subprocess.run, [GRAIL, "devnet", "down"], stdout=subprocess.DEVNULL)
-        [port] = stack.enter_context(free_ports(1))
+        [port] = stack.enter_context(reserve_free_ports(1))
         share = [GRAIL, "devnet", "share", "--json", "--address=127.0.0.1", f"--port={port}"]
         server = stack.enter_context(subprocess.Popen(share, stdout=subprocess.PIPE, text=True))
         stack.callback(server.terminate)

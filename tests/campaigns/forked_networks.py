@@ -10,8 +10,8 @@ from sample_apps.effects import EFFECTS, Stage
 from scenarios.risks import accept_all_risks
 
 import grail
-from grail.contract.app_class.parameters import parameters
-from grail.contract.app_class.utxo_classes import actions_of
+from grail.contract.app_class.parameters import iter_parameters
+from grail.contract.app_class.utxo_classes import get_actions
 from grail.errors import GrailError, Unsatisfied
 
 ORACLES = grail.OracleGroup()
@@ -84,11 +84,11 @@ class ForkLockstep(lockstep.Lockstep):
 
     def _draw_call(self, outcome):
         """Search the fork for a call with this outcome, since most random calls are rejected."""
-        actions = actions_of(self.app_class)
+        actions = get_actions(self.app_class)
         for attempt in range(150):
             if attempt % 15 == 0:
                 action = self.random.choice([*actions])
-            hints = parameters(actions[action], self.app_class)
+            hints = iter_parameters(actions[action], self.app_class)
             call = action, self.random.choice(self.people), [self._argument(*h) for h in hints]
             with self.sim.undo():
                 if self._send(0, *call)[0] == outcome:

@@ -18,7 +18,7 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
 
-from grail.apps.shipped import shipped
+from grail.apps.shipped import compile_shipped_apps
 from grail.calls import open_payments
 from grail.calls.sync_calls import Portal
 from grail.connection.blocking_wallet import Wallet
@@ -229,7 +229,9 @@ class User:
 def serve(folder: Path) -> None:
     """Do one job after the other until the input ends."""
     portal = Portal()
-    session = portal.call(Watched.open, network_file.load(folder), shipped(simulated=True))
+    session = portal.call(
+        Watched.open, network_file.load(folder), compile_shipped_apps(simulated=True)
+    )
     with Connection(session, portal, shown=False) as net:
         _tell(ready=net.name)
         for line in sys.stdin:

@@ -23,7 +23,7 @@ from grail.connection.connection import connect
 from grail.errors import Unavailable
 from grail.protocol.charms.app import App
 from grail.storage.network_file import NetworkFile
-from grail_devnet.backend.processes import Process, ProcessBackend, python
+from grail_devnet.backend.processes import Process, ProcessBackend, build_module_command
 from grail_devnet.devnet import Devnet
 from grail_devnet.network.state import StateFolder
 
@@ -348,7 +348,9 @@ class Managed:
 
     def _up(self) -> tuple[subprocess.Popen[str], StateFolder]:
         """A manager of its own, as `grail devnet up` starts one, over what the last one left."""
-        command = python("grail_devnet", "--name", "small", "--folder", str(self.folder))
+        command = build_module_command(
+            "grail_devnet", "--name", "small", "--folder", str(self.folder)
+        )
         manager = subprocess.Popen(
             [*command, "--operators", "2", "--quorum", "2"],
             stdin=subprocess.DEVNULL,

@@ -11,7 +11,7 @@ from typing import Any
 from kill_client import STEPS, Watched, _settle, _tell
 from scenarios.markets import Market
 
-from grail.apps.shipped import shipped
+from grail.apps.shipped import compile_shipped_apps
 from grail.calls.sync_calls import Portal
 from grail.connection.connection import Connection
 from grail.storage import network_file
@@ -32,7 +32,7 @@ class Wish:
 def serve(folder: Path) -> None:
     """Carry out one wish after the other until the input ends."""
     portal = Portal()
-    session = portal.call(Watched.open, network_file.load(folder), shipped())
+    session = portal.call(Watched.open, network_file.load(folder), compile_shipped_apps())
     with Connection(session, portal, shown=False) as net:
         _tell(ready=net.name)
         for line in sys.stdin:

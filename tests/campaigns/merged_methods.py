@@ -20,7 +20,7 @@ from unittest import mock
 
 from grail import native
 from grail.contract.app_class.layout import Layout
-from grail.contract.app_class.utxo_classes import get_own_tokens, get_stored_types, maps_of
+from grail.contract.app_class.utxo_classes import get_maps, get_own_tokens, get_stored_types
 from grail.contract.checks.sample_runs import REJECTED, run_as_python, run_on_circuits
 from grail.contract.checks.samples import SampledApp, SampleGenerator
 from grail.contract.datatypes.maps.recorder import build_journal
@@ -202,7 +202,7 @@ class Traced:
         else:
             with mock.patch.object(branches, "MAX_PATHS", MOST_FORKED):
                 found = branches._trace_all_list_lengths(layout, "run", trial=True)
-        shapes = [each.shape for each in maps_of(app).values()]
+        shapes = [each.shape for each in get_maps(app).values()]
         runs = [("run", call.recorder) for call in branches.list_successful_calls(found)]
         whole = outline.describe_without_circuits(layout)
         if journal := build_journal(shapes, runs, len(get_stored_types(app))):
@@ -321,7 +321,7 @@ def campaign(seeds, size=2, counts=None):
     for seed in seeds:
         try:
             app, searched = class_of(method(seed, size)), seed % 3 == 0
-            how = {"searched": searched, "proven": searched and bool(maps_of(app)), "seed": seed}
+            how = {"searched": searched, "proven": searched and bool(get_maps(app)), "seed": seed}
             compare(app, Counter() if counts is None else counts, **how)
         except Exception as error:  # noqa: BLE001 -- a crash is a finding too
             yield seed, f"{error!r:.700}"

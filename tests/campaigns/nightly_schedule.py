@@ -28,7 +28,7 @@ import pytest
 from harness.scale import is_full_size, read_scale
 from harness.seeds import is_seed_set, make_seed_variables, read_seed
 
-from grail.storage.private_files import cache_root, private_folder, write_private
+from grail.storage.private_files import cache_root, ensure_private_folder, write_private
 
 PYTEST = (sys.executable, "-m", "pytest", "-q", "--rotate", "-m", "nightly")
 WORKERS = 2
@@ -174,7 +174,7 @@ def main():
     commit = describe_commit()
     try:
         seed = read_seed() if is_seed_set() else secrets.randbelow(2**32)
-        history = CampaignHistory(private_folder(cache_root()) / choose_history_name())
+        history = CampaignHistory(ensure_private_folder(cache_root()) / choose_history_name())
     except pytest.UsageError as error:
         parser.error(str(error))
     print(f"SEED={seed}")

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from grail_devnet.backend.bitcoind_process import free_ports
+from grail_devnet.backend.bitcoind_process import reserve_free_ports
 
 FIRST = "notebooks/01_first_swap.ipynb"
 
@@ -18,7 +18,7 @@ pytestmark = pytest.mark.containers
 
 
 def test_docker_run_prints_a_link_that_opens(client: Any, image: str) -> None:
-    with free_ports(1) as (port,):
+    with reserve_free_ports(1) as (port,):
         running = client.containers.run(
             image,
             detach=True,

@@ -20,11 +20,11 @@ from command_line import all_commands, all_verbs, help_of
 import grail
 from grail.cli import HELP_SECTIONS, build, discover_command_groups, main, prune_unused_commands
 from grail.commands.terminal import (
-    emit,
     errors_in_one_line,
     escape_control_chars,
     format_error_line,
     get_exit_code,
+    print_json_or_text,
 )
 from grail.errors import (
     GrailError,
@@ -123,14 +123,14 @@ def test_a_warning_is_one_line_without_code(capsys) -> None:
 
 def test_D21_escapes_in_text_are_made_visible(capsys) -> None:
     assert escape_control_chars("a\x1b[31mb\rc\u202ed\n") == "a\\x1b[31mb\\rc\\u202ed\n"
-    emit({"a": "\x1b[2J"}, as_json=True, text="")
+    print_json_or_text({"a": "\x1b[2J"}, as_json=True, text="")
     assert "\x1b" not in capsys.readouterr().out
-    emit({}, as_json=False, text="\x1b[2J")
+    print_json_or_text({}, as_json=False, text="\x1b[2J")
     assert capsys.readouterr().out == "\\x1b[2J\n"
 
 
 def test_json_is_json(capsys) -> None:
-    emit({"sats": 2**53 - 1}, as_json=True, text="no")
+    print_json_or_text({"sats": 2**53 - 1}, as_json=True, text="no")
     assert json.loads(capsys.readouterr().out) == {"sats": 2**53 - 1}
 
 
@@ -428,8 +428,8 @@ def test_a_closed_output_is_no_error(closed: str) -> None:
 
 
 def test_what_the_charset_lacks_is_escaped() -> None:
-    code = "from grail.cli import main; from grail.commands.terminal import emit, prepare_output\n"
-    code += "prepare_output(); emit(None, as_json=False, text='Größe → ✓')"
+    code = "from grail.cli import main; from grail.commands.terminal import print_json_or_text, prepare_output\n"
+    code += "prepare_output(); print_json_or_text(None, as_json=False, text='Größe → ✓')"
     done = subprocess.run(
         [sys.executable, "-c", code],
         capture_output=True,
@@ -441,7 +441,9 @@ def test_what_the_charset_lacks_is_escaped() -> None:
 
 def test_numbers_that_some_readers_of_json_round_are_text(capsys) -> None:
     most = 2**53 - 1
-    emit({"tokens": {"t": most + 2}, "sats": most, "ok": [True, -most - 1]}, as_json=True, text="")
+    print_json_or_text(
+        {"tokens": {"t": most + 2}, "sats": most, "ok": [True, -most - 1]}, as_json=True, text=""
+    )
     assert json.loads(capsys.readouterr().out) == {
         "tokens": {"t": str(most + 2)},
         "sats": most,

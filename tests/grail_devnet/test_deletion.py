@@ -11,7 +11,7 @@ import pytest
 from grail.errors import InvalidInput, Unavailable
 from grail.payments.hints import WAIT_FOR_BLOCK_HINT
 from grail.payments.joined_network import adapt_hint_to_network
-from grail.storage.network_file import ENDED, NetworkFile, find, folder_of, start_time
+from grail.storage.network_file import ENDED, NetworkFile, find, get_network_folder, start_time
 from grail_devnet.cli.deletion import choose_devnet_to_delete
 from grail_devnet.network.state import Claim, StateFolder
 
@@ -21,7 +21,7 @@ def make_devnet(monkeypatch):
     claims = []
 
     def make(name, state, path=None):
-        path = path or folder_of(name)
+        path = path or get_network_folder(name)
         claim = Claim.take(path, daemon=state == "daemon", keep=True)
         claims.append(claim)
         manager = ENDED if state in ("stopped", "dead") else (os.getpid(), start_time(os.getpid()))
@@ -101,7 +101,7 @@ def test_the_hint_for_a_renamed_folder_names_that_folder(make_devnet):
 
 
 def test_the_hint_for_a_custom_folder_does_not_reach_its_namesake(make_devnet):
-    path = folder_of("lab").parent.parent / "lab"
+    path = get_network_folder("lab").parent.parent / "lab"
     make_devnet("lab", "stopped", path)
     with pytest.raises(InvalidInput) as caught:
         StateFolder(path).check_not_stopped()

@@ -17,7 +17,7 @@ from grail.protocol.requests.configuration import Configuration
 from grail.quorum.transport import Host
 from grail.storage.devnet_processes import PROCESSES_FILE as PROCESSES
 from grail.storage.network_file import NetworkFile, Operator, start_time
-from grail.storage.private_files import private_folder
+from grail.storage.private_files import ensure_private_folder
 from grail.types import OutPoint, Txid, XOnlyKey
 from grail_devnet.devnet import Devnet
 from grail_devnet.network import handle
@@ -35,8 +35,8 @@ def operator(number: int, folder: Path) -> Operator:
 @pytest.fixture
 def net(tmp_path: Path) -> Iterator[Devnet]:
     """Six operators on file, of a network whose manager is another process."""
-    folder = private_folder(tmp_path / "net")
-    private_folder(folder / "hosts")
+    folder = ensure_private_folder(tmp_path / "net")
+    ensure_private_folder(folder / "hosts")
     network = Network(REGTEST, OutPoint(Txid(bytes(32)), 0))
     configuration = folder / "configuration.json"
     configuration.write_text(Configuration(network, MadeChain().pinned, bytes(32)).to_json())
@@ -89,7 +89,7 @@ def test_what_the_manager_started_again_is_alive_for_who_asked_it(
 ) -> None:
     def started(*_: object) -> None:
         """What the manager does when it is asked: this process stands for the node."""
-        log = str(private_folder(net.file.folder / "logs") / "bitcoind.log")
+        log = str(ensure_private_folder(net.file.folder / "logs") / "bitcoind.log")
         node = {"name": "bitcoind/bitcoind", "pid": os.getpid(), "log": log}
         listed = json.dumps([{**node, "started": start_time(os.getpid())}])
         (net.file.folder / PROCESSES).write_text(listed)
@@ -101,7 +101,7 @@ def test_what_the_manager_started_again_is_alive_for_who_asked_it(
 
 
 def test_an_attached_devnet_sees_what_another_program_restarted(net: Devnet) -> None:
-    log = str(private_folder(net.file.folder / "logs") / "operator.log")
+    log = str(ensure_private_folder(net.file.folder / "logs") / "operator.log")
     for started, expected in ((0, "down"), (start_time(os.getpid()), "active")):
         processes = [
             {"name": f"operator-01/{part}", "pid": os.getpid(), "started": started, "log": log}

@@ -14,7 +14,7 @@ from drivers.shell import told
 
 import grail
 import grail.page.transactions  # pytester unloads the modules that a run imports
-from grail.storage.private_files import cache_root, private_folder
+from grail.storage.private_files import cache_root, ensure_private_folder
 from grail_devnet.failure_evidence import DevnetCopy
 from grail_devnet.network import saved_states
 from grail_devnet.network.listing import list_devnets
@@ -104,8 +104,8 @@ def test_a_failed_assert_shows_only_the_operators_new_problems(pytester):
 
 def test_only_the_first_copy_becomes_a_stopped_devnet_with_wallets(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    folder = private_folder(tmp_path / "running")
-    (private_folder(folder / "logs") / "operator-01.host.log").write_text("the cause")
+    folder = ensure_private_folder(tmp_path / "running")
+    (ensure_private_folder(folder / "logs") / "operator-01.host.log").write_text("the cause")
     devnet = SimpleNamespace(save=partial(saved_states.save, folder))
     with grail.local(1, proofs=False) as net:
         replace(net.session.file, folder=folder).save()

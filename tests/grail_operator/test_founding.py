@@ -7,7 +7,7 @@ from scenarios.operator_people import PersonHere, stopped_at_the_end
 
 from grail.bitcoin.network import REGTEST
 from grail.wallet.account import Account
-from grail_devnet.backend.bitcoind_process import free_ports
+from grail_devnet.backend.bitcoind_process import reserve_free_ports
 from grail_devnet.bootstrap.faucet import MATURITY, Faucet
 
 pytestmark = pytest.mark.devnet
@@ -15,7 +15,7 @@ pytestmark = pytest.mark.devnet
 
 def test_strangers_found_a_network_use_it_and_replace_a_member(tmp_path_factory):
     root = tmp_path_factory.mktemp("o")  # short, for the sockets
-    with OwnBitcoind(root / "node", login="ann:secret") as bitcoind, free_ports(4) as ports:
+    with OwnBitcoind(root / "node", login="ann:secret") as bitcoind, reserve_free_ports(4) as ports:
         node = bitcoind.node
         faucet = Faucet(node.inner, Account.generate("miner", REGTEST))
         chain = Chain(

@@ -15,7 +15,7 @@ from grail.errors import InsufficientFunds, InvalidInput, Unavailable
 from grail.protocol.founding.proposal import Proposal
 from grail.protocol.roster.shown import RosterShown, Sight
 from grail.protocol.roster.state import RosterState
-from grail.storage.private_files import private_folder
+from grail.storage.private_files import ensure_private_folder
 from grail.wallet.account import Account
 from grail_host.runtime.certificate import generate_tls_identity
 from grail_operator import changes, emulated, initialization, runner, store_reset, wallet
@@ -84,7 +84,7 @@ def test_afresh_does_not_believe_a_node_that_is_behind(charter):
 
 def test_afresh_leaves_the_store_of_an_operator_who_deleted_his_board(charter, tmp_path):
     folder = folder_of(tmp_path, "ann", charter)
-    store = private_folder(folder / emulated.STATE_FOLDERS[0])
+    store = ensure_private_folder(folder / emulated.STATE_FOLDERS[0])
     with pytest.raises(InvalidInput):
         anyio.run(lambda: store_reset.reset_enclave_store(folder, NODE, keeps_charter=True))
     assert store.exists()

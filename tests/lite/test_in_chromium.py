@@ -91,7 +91,10 @@ def solve(book, path):
     assert book.heap() <= LARGEST_HEAP
 
 
-IDS = "print(grail.compile_app(Fixed).vk.hex(), shipped().zkbtc.vk.hex(), shipped().pool.vk.hex())"
+IDS = (
+    "print(grail.compile_app(Fixed).vk.hex(), compile_shipped_apps().zkbtc.vk.hex(), "
+    "compile_shipped_apps().pool.vk.hex())"
+)
 
 
 def test_the_tutorial_runs_and_apps_have_the_same_ids_as_in_a_file(tab, tmp_path):
@@ -103,7 +106,7 @@ def test_the_tutorial_runs_and_apps_have_the_same_ids_as_in_a_file(tab, tmp_path
     receipt = tab.locator(".jp-CodeCell").last.locator(".jp-OutputArea-output").last
     expect(receipt.locator("[class^=grail-] svg").first).to_be_visible()
     assert book.printed("test_a_round_trip_gains_nothing(grail.simulate())") == ""
-    asking = f"from grail.apps.shipped import shipped\n{IDS}"
+    asking = f"from grail.apps.shipped import compile_shipped_apps\n{IDS}"
     (tmp_path / "ids.py").write_text("\n".join([*examples("docs/tutorials/first-app.md"), asking]))
     native = subprocess.check_output([sys.executable, tmp_path / "ids.py"], text=True)
     assert book.printed(asking) == native.splitlines()[-1]

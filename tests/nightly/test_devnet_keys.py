@@ -13,13 +13,13 @@ from drivers.private_signet import CHALLENGE, SignetMiner
 from drivers.shell import grail, told
 from sample_apps import ceremony_keys
 
-from grail.apps.shipped import network_apps
+from grail.apps.shipped import compile_network_apps
 from grail.bitcoin.network import SIGNET
 from grail.bitcoin.spv import MAX_HEADERS
 from grail.connection.connection import connect
 from grail.contract.circuits.ceremony import folder as ceremony
 from grail.errors import InvalidInput, KeysRefused, NodeUnfit
-from grail.storage.network_file import networks_folder
+from grail.storage.network_file import get_networks_root
 from grail.wallet.account import Account
 from grail_devnet.devnet import Devnet
 
@@ -34,7 +34,7 @@ def state(monkeypatch, tmp_path_factory) -> None:
 
 @pytest.fixture(scope="module")
 def anns_keys(tmp_path_factory) -> Path:
-    return ceremony_keys.held(network_apps(), tmp_path_factory.mktemp("ann"), "ann")
+    return ceremony_keys.held(compile_network_apps(), tmp_path_factory.mktemp("ann"), "ann")
 
 
 @pytest.fixture(scope="module")
@@ -43,7 +43,7 @@ def keys(anns_keys, tmp_path_factory) -> Path:
     both = shutil.copytree(anns_keys.parent, tmp_path_factory.mktemp("ben") / "ceremony")
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("XDG_STATE_HOME", str(both / "state"))
-        ceremony.contribute(both / "keys", network_apps(), "ben")
+        ceremony.contribute(both / "keys", compile_network_apps(), "ben")
     return both / "keys"
 
 
@@ -131,4 +131,4 @@ def test_an_author_tries_a_network_that_refuses_the_seeds_keys(keys, tmp_path) -
 def test_keys_of_one_party_are_refused_before_anything_starts(anns_keys) -> None:
     with pytest.raises(InvalidInput, match="only one contribution"):
         Devnet(keys=anns_keys)
-    assert list(networks_folder().iterdir()) == []
+    assert list(get_networks_root().iterdir()) == []

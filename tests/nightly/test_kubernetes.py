@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from harness.skips import lacks
 from harness.waiting import until
 
-from grail_devnet.backend.bitcoind_process import free_ports
+from grail_devnet.backend.bitcoind_process import reserve_free_ports
 from grail_devnet.devnet import Devnet
 from grail_devnet.export.files import export_devnet
 from grail_devnet.export.plan import ExportTarget
@@ -43,7 +43,7 @@ def kubectl(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Kubectl]:
         key.private_bytes(Encoding.PEM, PrivateFormat.TraditionalOpenSSL, NoEncryption())
     )
     (home / "tokens").write_text(f"{token},test,1,system:masters\n")
-    with free_ports(3) as (clients, peers, port):
+    with reserve_free_ports(3) as (clients, peers, port):
         store, peer = (f"http://127.0.0.1:{each}" for each in (clients, peers))
     cluster = {"server": f"https://127.0.0.1:{port}", "certificate-authority": "tls/apiserver.crt"}
     config = {

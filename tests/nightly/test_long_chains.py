@@ -14,7 +14,7 @@ from grail.bitcoin.network import REGTEST
 from grail.connection.invites import join_network
 from grail.errors import ChainFull, NodeUnfit
 from grail.wallet.account import Account
-from grail_devnet.backend.bitcoind_process import free_ports
+from grail_devnet.backend.bitcoind_process import reserve_free_ports
 from grail_devnet.bootstrap.faucet import MATURITY, Faucet
 from grail_devnet.devnet import Devnet
 
@@ -103,7 +103,7 @@ def test_a_charter_brings_its_limit_to_a_user(tmp_path_factory):
     with (
         OwnBitcoind(root / "node") as bitcoind,
         OwnBitcoind(root / "small", options=["-limitclustercount=63"]) as small,
-        free_ports(1) as (port,),
+        reserve_free_ports(1) as (port,),
     ):
         call = bitcoind.node.portal.call
         faucet = Faucet(bitcoind.node.inner, Account.generate("miner", REGTEST))

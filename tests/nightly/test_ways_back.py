@@ -11,7 +11,7 @@ from scenarios.operator_people import PersonHere, each, stopped_at_the_end
 
 from grail.bitcoin.network import REGTEST
 from grail.wallet.account import Account
-from grail_devnet.backend.bitcoind_process import free_ports
+from grail_devnet.backend.bitcoind_process import reserve_free_ports
 from grail_devnet.bootstrap.faucet import MATURITY, Faucet
 
 pytestmark = pytest.mark.nightly
@@ -32,7 +32,7 @@ def test_a_restored_operator_moved_founders_and_a_new_certificate(tmp_path_facto
         return status
 
     root = tmp_path_factory.mktemp("o")  # short, for the sockets
-    with OwnBitcoind(root / "node") as bitcoind, free_ports(5) as ports:
+    with OwnBitcoind(root / "node") as bitcoind, reserve_free_ports(5) as ports:
         node, urls = bitcoind.node, [f"https://127.0.0.1:{port}" for port in ports]
         faucet = Faucet(node.inner, Account.generate("miner", REGTEST))
         chain = Chain(

@@ -6,7 +6,7 @@ from generators.old_releases import certificates_made, make_old
 from grail.connection.connection import connect
 from grail_devnet.devnet import Devnet
 from grail_devnet.image import launch
-from grail_devnet.image.measure import measure
+from grail_devnet.image.measure import measure_image
 
 pytestmark = pytest.mark.nightly
 
@@ -16,7 +16,7 @@ def test_a_stored_devnet_signs_and_upgrades_years_later(years, monkeypatch, tmp_
     def old_image(folder):
         made(folder)
         make_old(folder)
-        return measure(folder)
+        return measure_image(folder)
 
     def peg_in(net):
         with connect(net.file, progress=False) as client:
@@ -26,10 +26,10 @@ def test_a_stored_devnet_signs_and_upgrades_years_later(years, monkeypatch, tmp_
             client.mine(6)
             assert alice.peg_in(deposit).signers == 2
 
-    made = launch.made
+    made = launch.write_image
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("s")))
     with certificates_made(years), monkeypatch.context() as earlier:
-        earlier.setattr(launch, "made", old_image)
+        earlier.setattr(launch, "write_image", old_image)
         Devnet("old", operators=2, quorum=2, progress=str).stop()
     with Devnet.start("old", progress=str) as net:
         peg_in(net)

@@ -3,12 +3,12 @@
 from released_pickles import RECORDS
 
 from grail.connection import classmates
-from grail.storage.private_files import private_folder, state_root, write_private
+from grail.storage.private_files import ensure_private_folder, get_state_root, write_private
 
 
 def test_stored_progress_is_continued(monkeypatch, tmp_path):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    folder = private_folder(state_root() / classmates.CLASSES_FOLDER / "lesson")
+    folder = ensure_private_folder(get_state_root() / classmates.CLASSES_FOLDER / "lesson")
     write_private(folder / "progress.json", (RECORDS / "06f2887/progress.json").read_bytes())
     classmates.save_last_class(folder)
     reports = []

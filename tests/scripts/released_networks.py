@@ -17,7 +17,7 @@ import grail
 from grail.bitcoin.tx import Tx
 from grail.protocol.requests.configuration import Configuration
 from grail.storage.store import MemoryStore
-from grail.wallet.ledger import parents_first
+from grail.wallet.ledger import sort_parents_first
 from grail_devnet.bootstrap import genesis
 from grail_devnet.local.node.bitcoin import Bitcoin
 
@@ -44,7 +44,7 @@ def capture_network(net) -> dict:
             {"time": block.time, "txs": [tx.serialize().hex() for tx in block.txs]}
             for block in moment.bitcoin.chain.blocks[1:]
         ],
-        "mempool": [tx.serialize().hex() for tx in parents_first(mempool).values()],
+        "mempool": [tx.serialize().hex() for tx in sort_parents_first(mempool).values()],
         "files": files,
     }
 

@@ -164,7 +164,7 @@ def call_apps(sim, cells: dict[str, SimpleNamespace]) -> Iterator[tuple[object, 
 
 def _read_fields(app: type) -> None:
     """Let the SDK attach to a class what it attaches before a deploy."""
-    sys.modules[grail.Guarded.__module__].fields_of(app)
+    sys.modules[grail.Guarded.__module__].get_fields(app)
 
 
 def _define_list_classes() -> Iterator[type]:

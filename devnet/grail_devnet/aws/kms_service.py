@@ -22,10 +22,10 @@ from socketserver import BaseServer
 from typing import Any, Final
 
 from grail.protocol.attestation.root import Root
-from grail.storage.private_files import private_folder, write_private
+from grail.storage.private_files import ensure_private_folder, write_private
 from grail_devnet.aws.kms_keys import REGION, KmsError, KmsKey
 from grail_devnet.aws.nsm_authority import Authority, Holder, issue_server
-from grail_devnet.aws.nsm_module import now
+from grail_devnet.aws.nsm_module import read_system_clock
 from grail_enclave.kms.aws_signature import authorization
 
 LOOPBACK: Final = "127.0.0.1"
@@ -43,9 +43,9 @@ AUTHORIZATION_PATTERN: Final = re.compile(
 
 def create_settings(folder: Path, authority: Authority, port: int) -> None:
     """Write a new TLS key, its certificate and the port into the service's folder."""
-    certified_key = issue_server(authority.zone, now())
+    certified_key = issue_server(authority.zone, read_system_clock())
     settings = {"port": port, **certified_key.to_dict()}
-    write_private(private_folder(folder) / SETTINGS_FILE, json.dumps(settings).encode())
+    write_private(ensure_private_folder(folder) / SETTINGS_FILE, json.dumps(settings).encode())
 
 
 def set_port(folder: Path, port: int) -> None:
@@ -102,7 +102,7 @@ class InProcessKms(BaseServer):
         super().__init__((LOOPBACK, 0), _Handler)  # `BaseServer` only stores the address
         self.root = Root.from_pem(authority.root_pem)
         self._key = key
-        self._context = _create_tls_context(issue_server(authority.zone, now()))
+        self._context = _create_tls_context(issue_server(authority.zone, read_system_clock()))
 
     def load_key(self, name_or_arn: str) -> KmsKey:
         """Return the key. Raises `KmsError` for another name."""

@@ -50,8 +50,8 @@ from grail_devnet.backend.processes import (
     Process,
     ProcessBackend,
     appended,
+    build_module_command,
     inert,
-    python,
 )
 from grail_devnet.backend.sandbox import Confined
 from grail_devnet.bitcoin_core.bitcoind_binary import Progress
@@ -200,14 +200,18 @@ class ContainerBackend(ProcessBackend):
 
     def _start_host_program(self, name: str, command: Hosted) -> None:
         if command.module == NSM:
-            self._start_process(name, python(NSM, *command.arguments))
+            self._start_process(name, build_module_command(NSM, *command.arguments))
             return
         settings = command.arguments[command.arguments.index("--config") + 1]
         port = re.search(r'"port": (\d+)', Path(settings).read_text())
         assert port is not None
         arguments = ["--peers", settings]
         self._start_behind_relay(
-            name, python("grail_host", *command.arguments), int(port[1]), arguments, command
+            name,
+            build_module_command("grail_host", *command.arguments),
+            int(port[1]),
+            arguments,
+            command,
         )
 
     def _start_process(
@@ -345,7 +349,9 @@ class ContainerBackend(ProcessBackend):
     def _start_container_remover(self) -> None:
         """Start the process that removes all containers when this process has ended."""
         if self._keeper is None:
-            command = python("grail_devnet.backend.container_remover", str(self.folder))
+            command = build_module_command(
+                "grail_devnet.backend.container_remover", str(self.folder)
+            )
             with appended(self._get_log_path("container-keeper")) as log:
                 self._keeper = subprocess.Popen(
                     command, stdin=subprocess.PIPE, stdout=log, stderr=log, start_new_session=True

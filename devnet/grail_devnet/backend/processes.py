@@ -51,7 +51,7 @@ import psutil
 from grail.errors import InvalidInput, Unavailable
 from grail.storage.devnet_processes import PROCESSES_FILE, read_process_state
 from grail.storage.network_file import start_time
-from grail.storage.private_files import private_folder, write_private
+from grail.storage.private_files import ensure_private_folder, write_private
 from grail_devnet.backend import fork_server
 from grail_devnet.backend.fork_server import ChildProcess, ForkServer, Hosted
 from grail_devnet.backend.forked_enclaves import Group, NotForked, in_groups
@@ -357,7 +357,9 @@ class ProcessBackend:
         name = f"{fork_server.NAME}/{fork_server.NAME}"
         parent_end, child_end = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         with child_end:
-            command = python("grail_devnet.backend.fork_server", str(child_end.fileno()))
+            command = build_module_command(
+                "grail_devnet.backend.fork_server", str(child_end.fileno())
+            )
             process = self._start_process(name, command, [child_end.fileno()])
         del self._commands[name]  # it names a closed file descriptor, so it cannot be used again
         self._fork_server = ForkServer(process, parent_end)
@@ -442,7 +444,7 @@ class ProcessBackend:
             raise InvalidInput(f"{name} is running already")
 
     def _get_log_path(self, name: str) -> Path:
-        return private_folder(self.folder / "logs") / f"{name.replace('/', '.')}.log"
+        return ensure_private_folder(self.folder / "logs") / f"{name.replace('/', '.')}.log"
 
     def _register_process(
         self,
@@ -686,7 +688,7 @@ def _write_to_memory_file(data: bytes) -> int:
     return fd
 
 
-def python(module: str, *arguments: str) -> list[str]:
+def build_module_command(module: str, *arguments: str) -> list[str]:
     """Return the command that runs a module of ours.
 
     `-P` keeps the current folder out of Python's search path.

@@ -42,7 +42,7 @@ def zones_of(number: int, replicas: int, zones: int) -> tuple[str, ...]:
     )
 
 
-def nodes_of(operator: str, zones: Sequence[str]) -> dict[str, str]:
+def name_replicas(operator: str, zones: Sequence[str]) -> dict[str, str]:
     """Return the names of an operator's nodes, by zone."""
     if len(zones) < 2:
         return dict.fromkeys(zones or ("",), operator)

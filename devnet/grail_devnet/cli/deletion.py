@@ -8,7 +8,7 @@ import typer
 
 from grail.commands.terminal import print_note
 from grail.errors import InvalidInput
-from grail.storage.network_file import folder_of, list_devnet_files
+from grail.storage.network_file import get_network_folder, list_devnet_files
 from grail_devnet.network.state import StateFolder
 
 DEFAULT = "default"
@@ -27,7 +27,7 @@ def choose_devnet_to_delete(*, can_ask: bool) -> str:
     """
     # A program that has just stopped its devnet means that one, and not another.
     in_use = [file.folder.name for file in list_devnet_files() if file.is_manager_alive]
-    has_stopped_default = folder_of(DEFAULT).exists() and not _is_running(DEFAULT)
+    has_stopped_default = get_network_folder(DEFAULT).exists() and not _is_running(DEFAULT)
     others = [name for name in in_use if name != DEFAULT]
     if has_stopped_default and others and can_ask:
         return _ask_for_name([DEFAULT, *others])
@@ -38,7 +38,7 @@ def choose_devnet_to_delete(*, can_ask: bool) -> str:
             f"several devnets are running: {', '.join(others)}", hint=_format_naming_hint(others)
         )
     name = others[0]
-    manager = StateFolder(folder_of(name)).manager()
+    manager = StateFolder(get_network_folder(name)).manager()
     if has_stopped_default and manager is not None and not manager.daemon:
         raise InvalidInput(
             f"devnet {DEFAULT} is stopped, and a running program (process {manager.pid}) owns "
@@ -49,7 +49,7 @@ def choose_devnet_to_delete(*, can_ask: bool) -> str:
 
 
 def _is_running(name: str) -> bool:
-    return StateFolder(folder_of(name)).manager() is not None
+    return StateFolder(get_network_folder(name)).manager() is not None
 
 
 def _ask_for_name(names: list[str]) -> str:

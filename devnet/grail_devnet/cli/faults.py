@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from grail.commands.shared_options import format_epilog
-from grail.commands.terminal import READ_EXITS, SIGNING_EXITS, Json, emit
+from grail.commands.terminal import READ_EXITS, SIGNING_EXITS, Json, print_json_or_text
 from grail_devnet.cli.manager_access import NameOption, NodeArgument, attach_devnet
 
 if TYPE_CHECKING:
@@ -21,7 +21,7 @@ def kill(node: NodeArgument, *, name: NameOption = None, as_json: Json = False) 
     """Kill an operator without warning. `restart` starts it again."""
     with attach_devnet(name) as devnet:
         devnet.kill(node)
-    emit({"killed": node}, as_json=as_json, text=f"killed {node}")
+    print_json_or_text({"killed": node}, as_json=as_json, text=f"killed {node}")
 
 
 @commands.command(epilog=format_epilog("devnet kill-zone zone-a", READ_EXITS))
@@ -38,7 +38,7 @@ def kill_zone(
     """
     with attach_devnet(name) as devnet:
         devnet.kill_zone(zone)
-    emit({"killed": zone}, as_json=as_json, text=f"killed {zone}")
+    print_json_or_text({"killed": zone}, as_json=as_json, text=f"killed {zone}")
 
 
 @commands.command(epilog=format_epilog("devnet restart bitcoind", READ_EXITS))
@@ -46,7 +46,7 @@ def restart(node: NodeArgument, *, name: NameOption = None, as_json: Json = Fals
     """Restart a killed operator, zone, bitcoind or nsm (security modules), with its data."""
     with attach_devnet(name) as devnet:
         devnet.restart(node)
-    emit({"restarted": node}, as_json=as_json, text=f"restarted {node}")
+    print_json_or_text({"restarted": node}, as_json=as_json, text=f"restarted {node}")
 
 
 @commands.command(epilog=format_epilog("devnet pause operator-05", READ_EXITS))
@@ -54,7 +54,7 @@ def pause(node: NodeArgument, *, name: NameOption = None, as_json: Json = False)
     """Pause an operator. `resume` lets it continue."""
     with attach_devnet(name) as devnet:
         devnet.pause(node)
-    emit({"paused": node}, as_json=as_json, text=f"paused {node}")
+    print_json_or_text({"paused": node}, as_json=as_json, text=f"paused {node}")
 
 
 @commands.command(epilog=format_epilog("devnet resume operator-05", READ_EXITS))
@@ -62,7 +62,7 @@ def resume(node: NodeArgument, *, name: NameOption = None, as_json: Json = False
     """Let an operator continue after `pause` or `cut`."""
     with attach_devnet(name) as devnet:
         devnet.resume(node)
-    emit({"resumed": node}, as_json=as_json, text=f"resumed {node}")
+    print_json_or_text({"resumed": node}, as_json=as_json, text=f"resumed {node}")
 
 
 @commands.command(epilog=format_epilog("devnet cut operator-05", READ_EXITS))
@@ -70,7 +70,7 @@ def cut(node: NodeArgument, *, name: NameOption = None, as_json: Json = False) -
     """Disconnect an operator from the network, while its enclave keeps running."""
     with attach_devnet(name) as devnet:
         devnet.cut(node)
-    emit({"cut": node}, as_json=as_json, text=f"disconnected {node}")
+    print_json_or_text({"cut": node}, as_json=as_json, text=f"disconnected {node}")
 
 
 @commands.command(epilog=format_epilog("devnet partition operator-01,operator-02", READ_EXITS))
@@ -93,7 +93,9 @@ def partition(
     partitions = [group.split(",") for group in groups]
     with attach_devnet(name) as devnet:
         devnet.partition(*partitions)
-    emit({"groups": partitions}, as_json=as_json, text=f"split into groups: {'; '.join(groups)}")
+    print_json_or_text(
+        {"groups": partitions}, as_json=as_json, text=f"split into groups: {'; '.join(groups)}"
+    )
 
 
 @commands.command(epilog=format_epilog("devnet heal", READ_EXITS))
@@ -101,7 +103,7 @@ def heal(*, name: NameOption = None, as_json: Json = False) -> None:
     """End a partition."""
     with attach_devnet(name) as devnet:
         devnet.heal()
-    emit({"healed": True}, as_json=as_json, text="healed: all hosts reach each other")
+    print_json_or_text({"healed": True}, as_json=as_json, text="healed: all hosts reach each other")
 
 
 @commands.command(epilog=format_epilog("devnet impostor --operator operator-03", READ_EXITS))
@@ -116,7 +118,7 @@ def impostor(
     """Try to join with a modified enclave, and show how it is rejected."""
     with attach_devnet(name) as devnet:
         rejection = devnet.impostor(operator)
-    emit(rejection.as_dict(), as_json=as_json, text=str(rejection))
+    print_json_or_text(rejection.as_dict(), as_json=as_json, text=str(rejection))
 
 
 @commands.command(epilog=format_epilog("devnet equivocate operator-04", SIGNING_EXITS))
@@ -136,4 +138,4 @@ def equivocate(
     """
     with attach_devnet(name) as devnet:
         equivocation = devnet.equivocate(operator)
-    emit(equivocation.as_dict(), as_json=as_json, text=str(equivocation))
+    print_json_or_text(equivocation.as_dict(), as_json=as_json, text=str(equivocation))

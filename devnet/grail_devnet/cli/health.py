@@ -8,7 +8,7 @@ from typing import Annotated
 import typer
 
 from grail.commands.shared_options import format_epilog
-from grail.commands.terminal import LOCAL_EXITS, READ_EXITS, Json, emit, print_note
+from grail.commands.terminal import LOCAL_EXITS, READ_EXITS, Json, print_json_or_text, print_note
 from grail.errors import InvalidInput
 from grail_devnet.cli.manager_access import NameOption
 
@@ -47,7 +47,9 @@ def health(
         raise InvalidInput("got both --env and --json", hint="choose one of them")
     result = anyio.run(wait_for_health, name, wait)
     if not env:
-        emit(result.health.to_json() | result.node_access, as_json=as_json, text=str(result.health))
+        print_json_or_text(
+            result.health.to_json() | result.node_access, as_json=as_json, text=str(result.health)
+        )
     else:
         print_note(str(result.health))
         if lines := [
@@ -55,7 +57,7 @@ def health(
             for key, value in result.node_access.items()
             if value is not None
         ]:
-            emit(None, as_json=False, text="\n".join(lines))
+            print_json_or_text(None, as_json=False, text="\n".join(lines))
     if not result.health.can_sign:
         raise typer.Exit(1)
 
@@ -88,4 +90,4 @@ def logs(
     from grail_devnet.network.logs import find_folder, read_logs_as_text
 
     text = read_logs_as_text(find_folder(name), node, lines)
-    emit({"node": node, "lines": text.splitlines()}, as_json=as_json, text=text)
+    print_json_or_text({"node": node, "lines": text.splitlines()}, as_json=as_json, text=text)

@@ -45,11 +45,11 @@ def attach_devnet(name: str | None) -> Devnet:
 
 def run_manager(name: str, *options: str, steps: int, as_json: bool, secret: str = "") -> None:
     """Start a manager in the background, and show its progress until its network is ready."""
-    from grail.display.progress import showing
+    from grail.display.progress import open_progress_bar
     from grail_devnet.network.daemon import start_daemon
     from grail_devnet.network.progress import show_on_bar
 
-    with showing("devnet", steps, shown=sys.stderr.isatty()) as bar:
+    with open_progress_bar("devnet", steps, shown=sys.stderr.isatty()) as bar:
         progress = partial(show_on_bar, bar) if sys.stderr.isatty() or as_json else print_progress
         start_daemon(name, options, progress, secret)
 

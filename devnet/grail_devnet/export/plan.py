@@ -24,11 +24,11 @@ from typing import Any, Final
 
 from grail.errors import InvalidInput, Unavailable
 from grail.storage.network_file import ELSEWHERE, NetworkFile, load
-from grail.storage.private_files import private_folder, write_private
+from grail.storage.private_files import ensure_private_folder, write_private
 from grail_devnet.aws import kms_service as key_service
 from grail_devnet.backend import bitcoind_process, seccomp_filter
 from grail_devnet.image import launch
-from grail_devnet.image.launch import removed
+from grail_devnet.image.launch import remove_folder
 from grail_devnet.network.launcher import Launcher
 from grail_devnet.network.state import CALLS, StateFolder
 
@@ -156,18 +156,18 @@ def prepare_export(folder: StateFolder, out_dir: Path) -> ExportPlan:
         )
     if out_dir.exists():
         raise InvalidInput(f"{out_dir} exists already", hint="specify a new folder")
-    partial_dir = private_folder(out_dir.absolute().with_name(f".{out_dir.name}.part"))
+    partial_dir = ensure_private_folder(out_dir.absolute().with_name(f".{out_dir.name}.part"))
     try:
         plan = _write_build_context(folder, load(folder.path), partial_dir)
         partial_dir.rename(out_dir)
     except BaseException:
-        removed(partial_dir)
+        remove_folder(partial_dir)
         raise
     return plan
 
 
 def _write_build_context(folder: StateFolder, file: NetworkFile, out_dir: Path) -> ExportPlan:
-    seed = private_folder(out_dir / "seed")
+    seed = ensure_private_folder(out_dir / "seed")
     shutil.copyfile(folder.configuration, seed / folder.configuration.name)
     names = sorted(operator.name for operator in file.operators)
     launcher = Launcher.again(folder, names)
@@ -176,17 +176,17 @@ def _write_build_context(folder: StateFolder, file: NetworkFile, out_dir: Path) 
         shutil.copytree(build, out_dir / container_path[1:], copy_function=shutil.copy)
     (out_dir / "Dockerfile").write_text(DOCKERFILE.format(user=USER_ID, shared=SHARED_DIR))
     (out_dir / SECCOMP_FILE).write_text(seccomp_filter.engine_profile())
-    password = _copy_node_data(folder, private_folder(seed / NODE))
+    password = _copy_node_data(folder, ensure_private_folder(seed / NODE))
     shutil.copytree(folder.kms, seed / KEYS)
-    _write_client_files(folder, private_folder(seed / LAB), password)
+    _write_client_files(folder, ensure_private_folder(seed / LAB), password)
     ports = {operator.name: _parse_port(operator.url) for operator in file.operators}
     operators = []
     metrics_token = secrets.token_hex(16)
     for name in names:
-        _write_host_files(folder, name, private_folder(seed / name), password, metrics_token)
+        _write_host_files(folder, name, ensure_private_folder(seed / name), password, metrics_token)
         image = launcher.image_of(name)
         root = Path(builds[image.folder])
-        environment = tuple(launch.environment(root).items())
+        environment = tuple(launch.build_environment(root).items())
         arguments = ["-m", "grail_enclave", "--socket", ENCLAVE_SOCKET, "--config", "/config"]
         arguments += [
             "--module",
@@ -206,7 +206,7 @@ def _write_build_context(folder: StateFolder, file: NetworkFile, out_dir: Path) 
                 ContainerSpec(
                     f"{name}-enclave",
                     "enclave",
-                    tuple(launch.command(image, root, *arguments)),
+                    tuple(launch.build_python_command(image, root, *arguments)),
                     (),
                     environment=environment,
                 ),
@@ -290,7 +290,7 @@ def _copy_node_data(folder: StateFolder, seed: Path) -> str:
 def _build_node_command(folder: StateFolder, file: NetworkFile, password: str) -> tuple[str, ...]:
     salt = secrets.token_hex(16)
     digest = hmac.new(salt.encode(), password.encode(), hashlib.sha256).hexdigest()
-    command = bitcoind_process.command(
+    command = bitcoind_process.build_command(
         Path(bitcoind_process.NAME), folder.node, _parse_port(file.node_url), again=True
     )
     container_command = [argument.replace(str(folder.node), WORK_DIR) for argument in command]

@@ -1,4 +1,4 @@
-"""Writes an enclave's image into a folder. `launch.made()` runs this module in a new process.
+"""Writes an enclave's image into a folder. `launch.write_image()` runs this in a new process.
 
     python3, python3._pth            the interpreter, and the list of folders that it imports from
     lib/                             the loader and all shared libraries, each under its DT_SONAME

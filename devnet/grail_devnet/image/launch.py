@@ -18,7 +18,7 @@ from pathlib import Path
 
 from grail.errors import InvalidInput, Unavailable
 from grail_devnet.image.build import bytecode_cache
-from grail_devnet.image.measure import Image, measure
+from grail_devnet.image.measure import Image, measure_image
 
 BUILD = "import sys; sys.path += sys.argv[1:-1]; from grail_devnet.image.build import main; main()"
 """Python code that writes an image and compiles its modules."""
@@ -38,7 +38,7 @@ NO_EXPIRY_MARKER = "app/grail/protocol/attestation/emulated.py"
 """Images without this file refuse a devnet's expired authorities, and need `no_expiry`."""
 
 
-def made(folder: Path) -> Image:
+def write_image(folder: Path) -> Image:
     """Write an image of the installed `grail_enclave` into a folder, and measure the image.
 
     Raises `Unavailable` if the image cannot be made, and `InvalidInput` if other users may write to
@@ -73,7 +73,7 @@ def made(folder: Path) -> Image:
             f"the enclave's image cannot be made: {last_error[:300]}",
             hint="check the installed packages, and that the state folder has 60 MB free",
         )
-    return measure(folder)
+    return measure_image(folder)
 
 
 def _find_import_roots() -> list[str]:
@@ -88,7 +88,7 @@ def _find_import_roots() -> list[str]:
     return list(dict.fromkeys(roots))
 
 
-def command(image: Image, root: Path, *arguments: str) -> list[str]:
+def build_python_command(image: Image, root: Path, *arguments: str) -> list[str]:
     """Return the command that runs the image's Python with these arguments.
 
     `root` is the path at which the command sees the image's folder. In an image of release 0.3.0 or
@@ -107,13 +107,13 @@ def command(image: Image, root: Path, *arguments: str) -> list[str]:
     return [str(root / loader), *libraries, "--argv0", python, python, "-I", "-B", *arguments]
 
 
-def environment(root: Path) -> dict[str, str]:
+def build_environment(root: Path) -> dict[str, str]:
     """Return all environment variables of an enclave that sees its image at `root`."""
     paths = {name: str(root / value) for name, value in ENVIRONMENT.items() if "/" in value}
     return {**ENVIRONMENT, **paths, "OPENSSL_MODULES": str(root / "lib")}
 
 
-def removed(folder: Path) -> None:
+def remove_folder(folder: Path) -> None:
     """Remove a folder, even if it contains an image, whose folders are read-only."""
     for path, _folders, _files in os.walk(folder):
         Path(path).chmod(0o700)

@@ -107,7 +107,7 @@ def manifest(entries: Iterable[Entry]) -> bytes:
     return encode([[entry.path, entry.mode, entry.sha384] for entry in sorted_entries])
 
 
-def measure(folder: Path) -> Image:
+def measure_image(folder: Path) -> Image:
     """Hash all files in a folder.
 
     Raises `InvalidInput` if the folder contains links, or files of other users.
@@ -128,10 +128,10 @@ _IMAGE_CACHE: dict[Path, Image] = {}
 
 
 def measured_before(folder: Path) -> Image:
-    """Return the same as `measure()`, but reuse the last result if no file has changed."""
+    """Return the same as `measure_image()`, but reuse the last result if no file has changed."""
     image = _IMAGE_CACHE.get(folder)
     if image is None or image.seen != look(folder):
-        image = _IMAGE_CACHE[folder] = measure(folder)
+        image = _IMAGE_CACHE[folder] = measure_image(folder)
     return image
 
 

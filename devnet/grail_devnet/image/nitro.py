@@ -19,7 +19,7 @@ from pathlib import Path
 
 from grail.errors import GrailError, InvalidInput
 from grail.protocol.attestation.eif import registers, sections
-from grail.storage.private_files import cache_root, private_folder
+from grail.storage.private_files import cache_root, ensure_private_folder
 from grail_devnet.bitcoin_core.bitcoind_binary import alone, terminal_progress
 from grail_devnet.image import debian, kernel, launch
 from grail_devnet.image.build_sandbox import BuildSandbox
@@ -87,7 +87,7 @@ def prepare_tools_and_kernel(
 
     All checkouts on this machine share these folders. Raises `Unavailable`.
     """
-    cache = private_folder(cache_root() / "eif")
+    cache = ensure_private_folder(cache_root() / "eif")
     with alone(cache / "lock", "a kernel", progress):
         packages = debian.parse_lock_file((recipe / "packages.lock").read_text())
         tools = debian.unpack_packages(packages, cache, progress, snapshots)
@@ -137,7 +137,7 @@ def _collect_enclave_files(
     shutil.rmtree(site, ignore_errors=True)
     shutil.rmtree(source, ignore_errors=True)
     if out.exists():
-        launch.removed(out)
+        launch.remove_folder(out)
     out.mkdir()
     uv = str(root / ".tools/bin/uv")
     export_flags = ["--frozen", "--no-default-groups", "--no-emit-project", "--quiet"]

@@ -1,7 +1,8 @@
 """Runs a module of an image of release 0.3.0 or 0.4.0, whose certificate authorities do not expire.
 
-`launch.command` passes this file to the image's Python: `-c SOURCE MODULE ARGUMENT...`. It gives
-the image the two rules of `grail.protocol.attestation.emulated`. The image's files stay as they
+`launch.build_python_command` passes this file to the image's Python:
+`-c SOURCE MODULE ARGUMENT...`. It gives the image the two rules of
+`grail.protocol.attestation.emulated`. The image's files stay as they
 were measured. Only emulated hardware runs it (docs/decisions/0126).
 """
 

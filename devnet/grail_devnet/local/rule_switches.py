@@ -14,7 +14,7 @@ from dataclasses import replace
 from grail.errors import InvalidInput
 from grail.protocol.charms.spell import vks
 from grail.runtime.lru import Bounded
-from grail.user_input.name_checks import nearest
+from grail.user_input.name_checks import suggest_nearest_name
 from grail_enclave.rules.case import RequestCase
 from grail_enclave.rules.rule import RequestRule
 from grail_enclave.rules.rule_results import Charmed, Spent, Witnessed
@@ -58,7 +58,7 @@ def build_shared_rules(disabled: Collection[str] = ()) -> tuple[RequestRule, ...
         if name not in SWITCHABLE_RULES:
             raise InvalidInput(
                 f"rule: got {name!r:.60}, expected one of {', '.join(SWITCHABLE_RULES)}",
-                hint=nearest(name, SWITCHABLE_RULES),
+                hint=suggest_nearest_name(name, SWITCHABLE_RULES),
             )
     enabled_rules = tuple(rule for rule in SPELL_RULES if rule.name not in disabled)
     return tuple(

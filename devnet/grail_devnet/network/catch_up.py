@@ -76,7 +76,7 @@ async def _fetch_statuses(file: NetworkFile) -> dict[XOnlyKey, Status]:
     statuses = {}
     for operator in file.operators:
         with suppress(GrailError):  # a standby may be taking over
-            reply = await clusters.sockets([operator]).ask(0, Frame(STATUS))
+            reply = await clusters.open_socket_transport([operator]).ask(0, Frame(STATUS))
             statuses[operator.key] = Status.from_fields(reply.unwrap())
     return statuses
 

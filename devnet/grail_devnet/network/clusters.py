@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from grail.storage.network_file import Operator
-from grail_devnet.bootstrap.zones import nodes_of
+from grail_devnet.bootstrap.zones import name_replicas
 from grail_devnet.network.enclave_socket import SocketTransport
 from grail_devnet.network.state import StateFolder
 from grail_host.storage.record_store import open_store
@@ -16,7 +16,7 @@ from grail_host.storage.record_store import open_store
 
 def working(operator: Operator) -> tuple[str, str]:
     """Return the zone and the node's name of the operator's most recently active enclave."""
-    nodes = nodes_of(operator.name, operator.zones)
+    nodes = name_replicas(operator.name, operator.zones)
     first_zone = next(iter(nodes))
     if len(nodes) == 1:
         return first_zone, nodes[first_zone]
@@ -32,7 +32,7 @@ def _get_state_folder(operator: Operator) -> StateFolder:
     return StateFolder(operator.socket.parents[2])
 
 
-def sockets(operators: Iterable[Operator]) -> SocketTransport:
+def open_socket_transport(operators: Iterable[Operator]) -> SocketTransport:
     """Return a transport to the operators' active enclaves, in the order of the operators."""
     return SocketTransport(
         [
@@ -53,7 +53,7 @@ def expanded(name: str, operators: Sequence[Operator]) -> list[str]:
     matches = [
         f"{node}{slash}{process}"
         for operator in operators
-        for zone, node in nodes_of(operator.name, operator.zones).items()
+        for zone, node in name_replicas(operator.name, operator.zones).items()
         if group in (operator.name, zone)
     ]
     return matches or [name]

@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from importlib import import_module
 
 from grail.errors import InvalidInput, NodeUnfit, TooNew, Unavailable
-from grail_devnet.backend.processes import python
+from grail_devnet.backend.processes import build_module_command
 from grail_devnet.network.progress import Notice, StepUpdate
 
 
@@ -22,7 +22,7 @@ def start_daemon(
     `secret` goes to its standard input, because other users can read a command line.
     """
     with subprocess.Popen(
-        python("grail_devnet", "--name", name, *options),
+        build_module_command("grail_devnet", "--name", name, *options),
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,

@@ -18,9 +18,9 @@ from grail.protocol.requests.frames import ROSTER_SAY, ROSTER_VIEW, Frame
 from grail.protocol.roster.shown import RosterShown
 from grail.protocol.roster.state import RosterState
 from grail.storage.network_file import Operator
-from grail.storage.private_files import private_folder
+from grail.storage.private_files import ensure_private_folder
 from grail.types import XOnlyKey
-from grail_devnet.image.changed import copied
+from grail_devnet.image.changed import copy_with_change
 from grail_devnet.image.measure import Image
 from grail_devnet.network import clusters
 
@@ -63,8 +63,8 @@ AttestedPeers.accept_roster_text = _say
 
 def build(image: Path, target: Path) -> Image:
     """Make the faulty image from the files of an honest image. Raises `InvalidInput`."""
-    private_folder(target.parent)
-    return copied(image, target, LONGER, EQUIVOCATION_PATCH)
+    ensure_private_folder(target.parent)
+    return copy_with_change(image, target, LONGER, EQUIVOCATION_PATCH)
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,7 +99,7 @@ async def equivocate(operator: Operator) -> Equivocated:
     Raises `Refused` if the enclave is an honest build.
     """
     name = operator.name
-    sockets = clusters.sockets([operator])
+    sockets = clusters.open_socket_transport([operator])
     roster_view = RosterShown.from_fields((await sockets.ask(0, Frame(ROSTER_VIEW))).unwrap())
     if roster_view.state is None:
         raise Unavailable(f"{name} has no roster yet")

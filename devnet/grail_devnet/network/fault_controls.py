@@ -56,7 +56,7 @@ class FaultControls(DevnetHandle):
             wait_for_signers, self.file, self.backend, self.node.inner, self.configuration
         )
         if lagging:
-            notebook.note(
+            notebook.show_note(
                 f"{name} runs, but {', '.join(lagging)} cannot sign after {READY_SECONDS:.0f} s. "
                 f"Look for the cause: grail devnet logs {lagging[0]} --name {self.file.name}"
             )

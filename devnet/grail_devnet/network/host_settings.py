@@ -10,7 +10,7 @@ from grail.storage.network_file import NetworkFile
 from grail.storage.private_files import write_private
 from grail_devnet.aws import kms_service as key_service
 from grail_devnet.aws.kms_keys import KmsKey
-from grail_devnet.bootstrap.zones import nodes_of
+from grail_devnet.bootstrap.zones import name_replicas
 from grail_devnet.network.state import StateFolder
 
 Peers = Sequence[Mapping[str, str]]
@@ -41,7 +41,7 @@ def write_settings(
         }
 
     *earlier_keys, key = KmsKey.load_operator_keys(folder.kms, name)
-    for zone, machine in nodes_of(name, zones).items():
+    for zone, machine in name_replicas(name, zones).items():
         settings = {
             "socket": str(folder.socket(machine)),
             "port": int(url.rpartition(":")[2]),

@@ -14,13 +14,13 @@ from pathlib import Path
 
 from grail.errors import Unavailable
 from grail.storage.network_file import Operator
-from grail.storage.private_files import private_folder
+from grail.storage.private_files import ensure_private_folder
 from grail_devnet.aws.nsm_authority import Authority
 from grail_devnet.aws.nsm_module import EmulatedModule
-from grail_devnet.backend.processes import python
+from grail_devnet.backend.processes import build_module_command
 from grail_devnet.image import launch
-from grail_devnet.image.changed import copied
-from grail_devnet.image.launch import removed
+from grail_devnet.image.changed import copy_with_change
+from grail_devnet.image.launch import remove_folder
 from grail_devnet.image.measure import Image
 from grail_devnet.network import clusters
 from grail_devnet.network.enclave_socket import SocketTransport
@@ -35,14 +35,14 @@ async def attempt(folder: StateFolder, operator: Operator, changed: str = CHANGE
     if the operator accepts the impostor, `InvalidInput` if there is no such file, and `Unavailable`
     if a process cannot start.
     """
-    work_dir = private_folder(folder.path / "run" / "im")
+    work_dir = ensure_private_folder(folder.path / "run" / "im")
     try:
-        image = copied(folder.image, work_dir / "image", changed, ADDED_LINE)
+        image = copy_with_change(folder.image, work_dir / "image", changed, ADDED_LINE)
         async with _run_enclave(folder, image, work_dir) as socket:
-            sockets = SocketTransport([socket, *clusters.sockets([operator]).sockets])
+            sockets = SocketTransport([socket, *clusters.open_socket_transport([operator]).sockets])
             return await dial_as_impostor(sockets, operator.name, changed, image.pcrs[0])
     finally:
-        removed(work_dir)
+        remove_folder(work_dir)
 
 
 @contextlib.asynccontextmanager
@@ -52,8 +52,8 @@ async def _run_enclave(folder: StateFolder, image: Image, work_dir: Path) -> Asy
     module = EmulatedModule.draw(Authority.load(folder.path), build.pcrs)
     module.save(work_dir / "module.json")
     module_socket = work_dir / "m" / "s"
-    socket = private_folder(work_dir / "e") / "s"
-    nsm_command = python(
+    socket = ensure_private_folder(work_dir / "e") / "s"
+    nsm_command = build_module_command(
         "grail_devnet.nsm",
         "--socket",
         str(module_socket),
@@ -61,12 +61,12 @@ async def _run_enclave(folder: StateFolder, image: Image, work_dir: Path) -> Asy
         str(work_dir / "module.json"),
     )
     arguments = ["--socket", str(socket), "--config", str(folder.configuration)]
-    enclave_command = launch.command(
+    enclave_command = launch.build_python_command(
         image, image.folder, "-m", "grail_enclave", *arguments, "--module", str(module_socket)
     )
     with (
         _run_background_process(nsm_command, None),
-        _run_background_process(enclave_command, launch.environment(image.folder)),
+        _run_background_process(enclave_command, launch.build_environment(image.folder)),
     ):
         yield socket
 

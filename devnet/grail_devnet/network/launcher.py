@@ -19,18 +19,18 @@ from grail.protocol.attestation.root import Root
 from grail.protocol.attestation.verifier import Measurement, Policy
 from grail.protocol.requests.attesting import Attesting
 from grail.protocol.roster.state import RosterState
-from grail.storage.private_files import private_folder, write_private
+from grail.storage.private_files import ensure_private_folder, write_private
 from grail_devnet.aws import kms_service as key_service
 from grail_devnet.aws.kms_keys import KmsKey
 from grail_devnet.aws.nsm_authority import Authority
-from grail_devnet.aws.nsm_module import EmulatedModule, now
+from grail_devnet.aws.nsm_module import EmulatedModule, read_system_clock
 from grail_devnet.backend import fork_server, sandbox
 from grail_devnet.backend.fork_server import Hosted
 from grail_devnet.backend.processes import Command
 from grail_devnet.backend.sandbox import Sandbox
 from grail_devnet.bootstrap.zones import operator_of
 from grail_devnet.image import launch
-from grail_devnet.image.measure import Image, measure, measured_before
+from grail_devnet.image.measure import Image, measure_image, measured_before
 from grail_devnet.network import equivocator
 from grail_devnet.network.state import CALLS, StateFolder
 
@@ -69,14 +69,16 @@ class Launcher:
         `Unavailable`.
         """
         enclave_sandbox = _detect_sandbox(folder)
-        authority = Authority.draw(now())
+        authority = Authority.draw(read_system_clock())
         authority.save(folder.path)
         write_private(folder.sandbox, json.dumps({"missing": enclave_sandbox.missing}).encode())
-        image = launch.made(folder.image)
+        image = launch.write_image(folder.image)
         rogue_images = dict[str, Image]()
         if rogue is not None:
             rogue_images[rogue] = equivocator.build(folder.image, folder.rogue(rogue))
-            image = measure(folder.image)  # the hard links made above changed the files' times
+            image = measure_image(
+                folder.image
+            )  # the hard links made above changed the files' times
         return cls(folder, image, enclave_sandbox, authority, rogue_images)
 
     @classmethod
@@ -86,7 +88,10 @@ class Launcher:
         Raises `InvalidInput` if files are damaged.
         """
         return cls(
-            folder, measure(folder.builds[-1]), _detect_sandbox(folder), Authority.load(folder.path)
+            folder,
+            measure_image(folder.builds[-1]),
+            _detect_sandbox(folder),
+            Authority.load(folder.path),
         )
 
     @classmethod
@@ -147,7 +152,7 @@ class Launcher:
             self.folder.measurement if is_first_build else self.image.folder.with_suffix(".json")
         )
         believe(measurement_file, self.image.measurement(configuration))
-        private_folder(self.folder.path / "modules")
+        ensure_private_folder(self.folder.path / "modules")
         if port is not None:
             key_service.create_settings(self.folder.kms, self.authority, port)
         for node in nodes:
@@ -167,7 +172,7 @@ class Launcher:
         arguments = ["--kms", str(self.folder.kms)] if keys else []
         for name in nodes:
             socket = self.folder.module_socket(name)
-            private_folder(socket.parent)
+            ensure_private_folder(socket.parent)
             socket.unlink(missing_ok=True)  # left by a killed process
             arguments += ["--socket", str(socket)]
             arguments += ["--module", str(self.folder.module(name))]
@@ -190,20 +195,22 @@ class Launcher:
         image = self.image_of(node)
         socket = self.folder.socket(node)
         module = self.folder.module_socket(node)
-        private_folder(socket.parent)
+        ensure_private_folder(socket.parent)
         if not self.sandbox.confines:
             root = image.folder
             config = self.folder.configuration
             command = _build_enclave_argv(image, root, socket, config, module)
             # The enclave gets no other environment variables than those of its image.
-            variables = [f"{name}={value}" for name, value in launch.environment(root).items()]
+            variables = [
+                f"{name}={value}" for name, value in launch.build_environment(root).items()
+            ]
             return ["env", "-i", *variables, *command]
         sandbox_argv = _build_enclave_argv(
             image, Path(IMAGE), Path(RUN / socket.name), Path(CONFIG), Path(MODULE / module.name)
         )
         sandboxed_command = self.sandbox.confined(
             sandbox_argv,
-            launch.environment(Path(IMAGE)),
+            launch.build_environment(Path(IMAGE)),
             readable={
                 image.folder: str(IMAGE),
                 self.folder.configuration: str(CONFIG),
@@ -214,7 +221,7 @@ class Launcher:
         if self.sandbox.engine or not (image.folder / FORKING_FILE).is_file():
             return sandboxed_command
         parent = self.sandbox.confined(
-            launch.command(image, Path(IMAGE), "-m", "grail_enclave.forking"),
+            launch.build_python_command(image, Path(IMAGE), "-m", "grail_enclave.forking"),
             sandboxed_command.environment,
             readable={image.folder: str(IMAGE)},
             writable={},
@@ -231,7 +238,9 @@ def _build_enclave_argv(
 ) -> list[str]:
     arguments = ["--socket", str(socket), "--config", str(config), "--module", str(module)]
     arguments += ["--host", str(socket.with_name(CALLS))]
-    return launch.command(image, root, "-m", "grail_enclave", *arguments, "--while-open")
+    return launch.build_python_command(
+        image, root, "-m", "grail_enclave", *arguments, "--while-open"
+    )
 
 
 def policy(folder: StateFolder) -> Policy:

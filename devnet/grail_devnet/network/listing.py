@@ -10,7 +10,7 @@ from grail.errors import GrailError
 from grail.storage import network_file
 from grail.storage.devnet_problems import find_outage
 from grail.storage.devnet_processes import read_manager
-from grail.storage.network_file import FILE, NAME, load, networks_folder
+from grail.storage.network_file import FILE, NAME, get_networks_root, load
 
 DevnetState = network_file.DevnetState | Literal["unreadable"]
 
@@ -33,7 +33,7 @@ class DevnetEntry:
 
 def list_devnets() -> list[DevnetEntry]:
     """Return all devnets by name, including those that have ended or are damaged."""
-    paths = sorted(networks_folder().iterdir())
+    paths = sorted(get_networks_root().iterdir())
     return [_read_entry(path) for path in paths if path.is_dir() and NAME.fullmatch(path.name)]
 
 

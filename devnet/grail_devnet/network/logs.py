@@ -30,7 +30,7 @@ def find_folder(name: str | None) -> Path:
                 f"several devnets exist: {', '.join(names)}", hint="choose one with --name"
             )
         name = names[0] if len(names) == 1 else "default"
-    return network_file.folder_of(name)
+    return network_file.get_network_folder(name)
 
 
 def _read_all_logs(folder: Path, lines: int) -> dict[str, str]:

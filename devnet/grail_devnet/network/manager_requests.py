@@ -17,7 +17,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from grail.errors import GrailError, InvalidInput, Unavailable
-from grail.storage.private_files import private_folder, write_private
+from grail.storage.private_files import ensure_private_folder, write_private
 from grail_devnet.network.state import StateFolder
 
 SECONDS = 60.0
@@ -36,7 +36,7 @@ def ask_manager(folder: StateFolder, what: str, about: object, seconds: float = 
             hint="call devnet.restart(), devnet.change_roster() or devnet.retire() there",
         )
     name = f"{what}.{os.getpid()}.{secrets.token_hex(4)}"
-    request = private_folder(folder.requests) / name
+    request = ensure_private_folder(folder.requests) / name
     write_private(request, json.dumps({what: about}).encode())
     deadline = time.monotonic() + seconds
     while time.monotonic() < deadline and folder.manager() == manager:

@@ -63,7 +63,7 @@ async def resume_node(
     peer_port = resume_peer_port(file, progress)
 
     async def start(*, reindex: bool) -> int:
-        command = bitcoind_process.command(
+        command = bitcoind_process.build_command(
             binary, folder.node, port, again=reindex, peer_port=peer_port
         )
         launch = partial(backend.start, NAME, {NAME: command})

@@ -19,7 +19,7 @@ from grail.storage.network_file import NetworkFile, Operator
 from grail.types import XOnlyKey
 from grail_devnet.backend.bitcoind_process import PROCESS as BITCOIND
 from grail_devnet.backend.processes import Process, ProcessBackend
-from grail_devnet.bootstrap.zones import nodes_of
+from grail_devnet.bootstrap.zones import name_replicas
 from grail_devnet.network.launcher import NAME as NSM
 from grail_devnet.network.partitions import list_groups
 from grail_devnet.network.status import ASK_SECONDS
@@ -64,7 +64,7 @@ def list_running_operators(
         return []
 
     def is_running(operator: Operator) -> bool:
-        nodes = nodes_of(operator.name, operator.zones).values()
+        nodes = name_replicas(operator.name, operator.zones).values()
         replicas = [{f"{node}/host", f"{node}/enclave"} for node in nodes]
         if any(replica & paused for replica in replicas):
             return False  # a paused replica may keep the port that its standby needs

@@ -26,14 +26,14 @@ from grail.protocol.requests.configuration import Configuration
 from grail.protocol.requests.frames import STATUS, Frame, Status
 from grail.storage.network_file import NetworkFile, Operator
 from grail.storage.store import SENT, DiskStore
-from grail.wallet.ledger import parents_first
+from grail.wallet.ledger import sort_parents_first
 from grail_devnet.aws import kms_service as key_service
 from grail_devnet.aws.nsm_module import EmulatedModule
 from grail_devnet.backend import bitcoind_process
 from grail_devnet.backend.bitcoind_process import PROCESS
 from grail_devnet.backend.processes import ProcessBackend
 from grail_devnet.bitcoin_core.bitcoind_binary import Progress
-from grail_devnet.bootstrap.zones import nodes_of, operator_of
+from grail_devnet.bootstrap.zones import name_replicas, operator_of
 from grail_devnet.image.measure import APP_PREFIX
 from grail_devnet.network import clusters, users_node
 from grail_devnet.network.catch_up import wait_until_caught_up
@@ -140,7 +140,7 @@ async def _wait_for_enclave_key(
         for node in nodes:
             backend.check_runs(f"{node}{ENCLAVE}")
         try:
-            sockets = clusters.sockets([operator])
+            sockets = clusters.open_socket_transport([operator])
             status = Status.from_fields((await sockets.ask(0, Frame(STATUS))).unwrap())
         except Unavailable as exc:
             if time.monotonic() > deadline:
@@ -231,7 +231,7 @@ async def _rebroadcast_unconfirmed(file: NetworkFile, node: Node) -> None:
     pending_txs = {
         record.tx.txid: record.tx for record in records if record.tx.txid not in replaced_txids
     }
-    for tx in parents_first(pending_txs).values():
+    for tx in sort_parents_first(pending_txs).values():
         if all(await node.gettxouts([txin.outpoint for txin in tx.inputs])):
             with suppress(NodeError):  # the wallet tries again, and tells its user the reason
                 await node.sendrawtransaction(tx.serialize())
@@ -259,7 +259,7 @@ async def resume(
     urls = [operator.url for operator in old.operators]
     urls += [] if is_on_own_node(old.folder) else [old.node_url]
     taken_urls = [url for url in urls if bitcoind_process.is_taken(int(url.rpartition(":")[2]))]
-    with bitcoind_process.free_ports(1 + len(taken_urls)) as (key_port, *ports):
+    with bitcoind_process.reserve_free_ports(1 + len(taken_urls)) as (key_port, *ports):
         new_urls = dict(
             zip(taken_urls, (f"http://127.0.0.1:{port}" for port in ports), strict=True)
         )
@@ -297,7 +297,7 @@ async def _wait_until_ready(file: NetworkFile, backend: ProcessBackend, progress
 
 
 async def _resume_operators(file: NetworkFile, backend: ProcessBackend, progress: Progress) -> None:
-    nodes = {o.name: list(nodes_of(o.name, o.zones).values()) for o in file.operators}
+    nodes = {o.name: list(name_replicas(o.name, o.zones).values()) for o in file.operators}
     names = sorted(node for operator_nodes in nodes.values() for node in operator_nodes)
     progress(f"{len(nodes)} operator{'s' * (len(nodes) != 1)}")
     launcher = await anyio.to_thread.run_sync(Launcher.again, StateFolder(file.folder), names)
@@ -320,7 +320,7 @@ async def salvage(
 
     When this returns, wallets can be opened. Raises `Unavailable`.
     """
-    with bitcoind_process.free_ports(1) as (port,):
+    with bitcoind_process.reserve_free_ports(1) as (port,):
         url = old.node_url if is_on_own_node(old.folder) else f"http://127.0.0.1:{port}"
         file = replace(old, node_url=url, manager=manager)
         await _resume_bitcoin_node(file, backend, binary, progress)
@@ -334,7 +334,7 @@ def format_upgrade_advice(file: NetworkFile) -> str:
     running_pcr0s = {
         EmulatedModule.load(folder.module(node)).pcrs[0].hex()
         for operator in file.operators
-        for node in nodes_of(operator.name, operator.zones).values()
+        for node in name_replicas(operator.name, operator.zones).values()
     }
     for build in folder.builds:
         measurement_file = (

@@ -17,10 +17,10 @@ from pathlib import Path
 
 import anyio
 
-from grail.apps.shipped import shipped
+from grail.apps.shipped import compile_shipped_apps
 from grail.apps.zkbtc.roster import check_provable
 from grail.bitcoin.addresses import Roster
-from grail.client.chain.rosters import RosterChanged, books, publish_roster
+from grail.client.chain.rosters import RosterChanged, publish_roster, read_reserves
 from grail.errors import (
     GrailError,
     InvalidInput,
@@ -91,7 +91,7 @@ COIN = 250_000
 
 
 def _make_enclave_client(operator: Operator) -> TransportClient:
-    return TransportClient(clusters.sockets([operator]), 0)
+    return TransportClient(clusters.open_socket_transport([operator]), 0)
 
 
 def _make_seat_statement(operator: Operator) -> Statement:
@@ -198,7 +198,7 @@ class RosterChange:
         sockets = dict(
             zip(
                 (o.url for o in live_operators),
-                clusters.sockets(live_operators).sockets,
+                clusters.open_socket_transport(live_operators).sockets,
                 strict=True,
             )
         )
@@ -249,7 +249,7 @@ class RosterChange:
 
     async def join(self, count: int) -> NetworkFile:
         """Start new operators. When this returns, they have read the rosters from the chain."""
-        with bitcoind_process.free_ports(count) as ports:
+        with bitcoind_process.reserve_free_ports(count) as ports:
             newcomers = await self._start_new_operators(ports)
         self.file = self._save_operator_list((*self.file.operators, *newcomers))
         await self._wait_for_epoch(newcomers, (await self.newest()).epoch)
@@ -528,7 +528,9 @@ class RosterChange:
         The members' hosts start this handover by themselves. This also finishes a roster change
         that was interrupted after its transaction was sent. Raises `Unavailable`.
         """
-        session = await Session.open(self.file, await anyio.to_thread.run_sync(shipped))
+        session = await Session.open(
+            self.file, await anyio.to_thread.run_sync(compile_shipped_apps)
+        )
         try:
             # The transaction of an interrupted change may still lack blocks.
             [nft] = session.ledger.holders(session.zkbtc.nft)
@@ -609,7 +611,9 @@ class RosterChange:
         Operators whose names are not in `before` are new, and must already run. `images` are the
         builds that the next roster accepts. With None, the accepted builds stay the same.
         """
-        session = await Session.open(self.file, await anyio.to_thread.run_sync(shipped))
+        session = await Session.open(
+            self.file, await anyio.to_thread.run_sync(compile_shipped_apps)
+        )
         try:
             return await self._execute_change(session, remove, quorum, before, images)
         finally:
@@ -631,7 +635,7 @@ class RosterChange:
             o for o in self.file.operators if o.key in old_roster.keys and o.name not in set(remove)
         ]
         members = [*remaining_members, *newcomers]
-        reserves_before = await books(session)
+        reserves_before = await read_reserves(session)
         roster = await self.agree(members, newcomers, quorum, images)
         self.progress(f"roster of epoch {roster.epoch}")
         await self._fund_payer(payer, 1)
@@ -647,7 +651,7 @@ class RosterChange:
         await self.in_step(roster)
         if roster.keys != old_roster.keys:
             await self._finish_keystore_handover(await self.newest())
-        reserves_after = await books(session)
+        reserves_after = await read_reserves(session)
         return RosterChanged(
             roster.epoch,
             spell,

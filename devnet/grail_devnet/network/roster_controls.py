@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection
 from pathlib import Path
 
 from grail.client.chain.rosters import RosterChanged
-from grail.display.progress import showing
+from grail.display.progress import open_progress_bar
 from grail.errors import InvalidInput, Unavailable
 from grail.protocol.attestation.attested import MEASURED
 from grail.protocol.attestation.builds import read_build
@@ -14,9 +14,9 @@ from grail.protocol.attestation.pcr import CONFIGURATION, measured
 from grail.protocol.attestation.verifier import Measurement
 from grail.protocol.requests.attesting import Image
 from grail.protocol.roster.state import RosterState
-from grail_devnet.image.changed import copied
-from grail_devnet.image.launch import removed
-from grail_devnet.image.measure import measure
+from grail_devnet.image.changed import copy_with_change
+from grail_devnet.image.launch import remove_folder
+from grail_devnet.image.measure import measure_image
 from grail_devnet.network.handle import DevnetHandle
 from grail_devnet.network.impostor_link import CHANGED
 from grail_devnet.network.launcher import believe, disbelieve
@@ -50,7 +50,7 @@ class RosterControls(DevnetHandle):
         # The progress bar has a step for the message "operators to join", and one for their links.
         # If this process starts the new operators, it also has a step for each operator.
         join_steps = (add + 2 if self._is_manager else 2) if add else 0
-        with showing("roster", join_steps + 4, shown=progress is None) as bar:
+        with open_progress_bar("roster", join_steps + 4, shown=progress is None) as bar:
             report_progress = progress or bar
             self._portal.call(self._make_roster_change(report_progress).has_key)
             self._portal.call(self._make_roster_change(report_progress).check, remove, add, quorum)
@@ -94,11 +94,13 @@ class RosterControls(DevnetHandle):
         if file is not None:
             return self._accept_external_build(read_build(file))
         number = len(self.folder.builds) + 1
-        image = copied(self.folder.image, self.folder.build(number), changed, line * (number - 1))
+        image = copy_with_change(
+            self.folder.image, self.folder.build(number), changed, line * (number - 1)
+        )
         try:
             return self._change_accepted_builds((), lambda images: images | {image.registers})
         except BaseException:
-            removed(image.folder)
+            remove_folder(image.folder)
             raise
 
     def _accept_external_build(self, build: Measurement) -> RosterState:
@@ -120,7 +122,7 @@ class RosterControls(DevnetHandle):
         Raises `InvalidInput` if the build is not accepted, if it is the newest build (new operators
         need it), or if too few operators would remain. Raises `Unavailable` if no quorum agrees.
         """
-        if measure(self.folder.builds[-1]).pcrs[0].hex().startswith(build.lower()):
+        if measure_image(self.folder.builds[-1]).pcrs[0].hex().startswith(build.lower()):
             raise InvalidInput(
                 "the newest build cannot be dropped, because new operators run it",
                 hint="accept another build first",
@@ -152,7 +154,9 @@ class RosterControls(DevnetHandle):
                 hint="call devnet.upgrade() in that program, "
                 f"or run `grail devnet upgrade --name {self.file.name}`",
             )
-        with showing("upgrade", len(self.file.operators) + 3, shown=progress is None) as bar:
+        with open_progress_bar(
+            "upgrade", len(self.file.operators) + 3, shown=progress is None
+        ) as bar:
             report_progress = progress or bar
             report_progress("preparing the installed build")
             image = installed(self.folder, self.configuration)
@@ -189,7 +193,7 @@ class RosterControls(DevnetHandle):
         `select_builds` gets the accepted builds, and returns the builds to accept. `remove` has the
         operators to remove.
         """
-        with showing("builds", 6, shown=True) as report_progress:
+        with open_progress_bar("builds", 6, shown=True) as report_progress:
             change = self._make_roster_change(report_progress)
             self._portal.call(change.has_key)
             images = select_builds(frozenset(self._portal.call(change.newest).images))

@@ -27,9 +27,14 @@ from grail.storage import network_file
 from grail.storage.class_list import GENERATION_FILE
 from grail.storage.devnet_processes import MANAGER_FILE
 from grail.storage.devnet_processes import PROCESSES_FILE as PROCESSES
-from grail.storage.private_files import private_folder, state_root, unwritable, write_private
+from grail.storage.private_files import (
+    ensure_private_folder,
+    get_state_root,
+    make_unwritable_error,
+    write_private,
+)
 from grail.storage.store import SHARED_LINK, DiskStore
-from grail_devnet.image.launch import removed
+from grail_devnet.image.launch import remove_folder
 from grail_devnet.network.state import FUNDED_DIR, Claim, StateFolder
 
 MANIFEST: Final = "manifest.json"
@@ -52,7 +57,7 @@ LEFT: Final = {
 def folder_of(name: str) -> Path:
     """Return the folder of a saved state. Raises `InvalidInput` for an invalid name."""
     network_file.check_name(name)
-    return private_folder(private_folder(state_root()) / "saved") / name
+    return ensure_private_folder(ensure_private_folder(get_state_root()) / "saved") / name
 
 
 def allocate_snapshot_name() -> str:
@@ -67,7 +72,7 @@ def allocate_snapshot_name() -> str:
 def delete_state(state: Path) -> None:
     """Delete the folder of a saved state, if it is still there."""
     with suppress(OSError):
-        removed(state)
+        remove_folder(state)
 
 
 def save(network: Path, name: str) -> Path:
@@ -87,7 +92,7 @@ def save(network: Path, name: str) -> Path:
                     with path.open("rb") as file:
                         os.fsync(file.fileno())
         except OSError as exc:
-            raise unwritable(target, exc) from exc
+            raise make_unwritable_error(target, exc) from exc
         write_private(copy / MANIFEST, json.dumps(manifest, indent=1).encode())
         _replace_folder(target, copy)
     return target
@@ -132,7 +137,7 @@ def restore_and_start(
             shutil.move(backup, network)
             raise
     if (source / MANIFEST).exists():
-        removed(backup)
+        remove_folder(backup)
         return ""
     return (
         f"state {name} has no manifest to check, "
@@ -201,7 +206,7 @@ def _move_to_saved_states(network: Path) -> Path:
     try:
         shutil.move(network, target)
     except OSError as exc:
-        raise unwritable(target, exc) from exc
+        raise make_unwritable_error(target, exc) from exc
     return target
 
 
@@ -250,11 +255,11 @@ def _stage_folder_copy(source: Path, target: Path) -> Iterator[Path]:
         try:
             _copy_tree(source, copy)
         except OSError as exc:
-            raise unwritable(target, exc) from exc
+            raise make_unwritable_error(target, exc) from exc
         yield copy
     finally:
         if copy.exists():
-            removed(copy)
+            remove_folder(copy)
 
 
 def _replace_folder(target: Path, replacement: Path) -> None:
@@ -268,7 +273,7 @@ def _replace_folder(target: Path, replacement: Path) -> None:
         if not target.exists() and backup.exists():
             backup.rename(target)
     if backup.exists():
-        removed(backup)
+        remove_folder(backup)
 
 
 def _make_temp_path(target: Path) -> Path:

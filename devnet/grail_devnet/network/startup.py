@@ -37,7 +37,7 @@ from grail_devnet.backend.processes import ProcessBackend
 from grail_devnet.bootstrap import genesis
 from grail_devnet.bootstrap.faucet import Faucet
 from grail_devnet.bootstrap.genesis import operator_name
-from grail_devnet.bootstrap.zones import ZONES, check, nodes_of, zones_of
+from grail_devnet.bootstrap.zones import ZONES, check, name_replicas, zones_of
 from grail_devnet.network import peers, users_node
 from grail_devnet.network.enclave_socket import SocketTransport
 from grail_devnet.network.host_settings import tell_hosts, write_settings
@@ -104,7 +104,7 @@ class Plan:
     def nodes(self) -> list[str]:
         """The names of the operators' nodes: all first nodes, then all second nodes, and so on."""
         nodes_per_operator = [
-            list(nodes_of(name, self.zones_of(index)).values())
+            list(name_replicas(name, self.zones_of(index)).values())
             for index, name in enumerate(self.names)
         ]
         return [nodes[replica] for replica in range(self.replicas) for nodes in nodes_per_operator]
@@ -132,7 +132,7 @@ class Started:
 
     async def run(self, name: str, manager: tuple[int, int]) -> NetworkFile:
         """Start the network. When this returns, clients can connect."""
-        with bitcoind_process.free_ports(2 + self.plan.operators) as ports:
+        with bitcoind_process.reserve_free_ports(2 + self.plan.operators) as ports:
             node_port, self.key_port, *host_ports = ports
             return await self._start_network(name, manager, node_port, host_ports)
 
@@ -196,7 +196,9 @@ class Started:
         peer_port = self.plan.peer_port
         if peer_port is not None:
             peers.claim_peer_port(self.folder.path, peer_port)
-        command = bitcoind_process.command(binary, self.folder.node, port, peer_port=peer_port)
+        command = bitcoind_process.build_command(
+            binary, self.folder.node, port, peer_port=peer_port
+        )
         self.backend.start(bitcoind_process.NAME, {"bitcoind": command})
         return binary
 
@@ -278,7 +280,7 @@ class Started:
                 node=(node.url, node.cookie),
                 peers=peers,
             )
-            first_nodes.append(next(iter(nodes_of(name, zones).values())))
+            first_nodes.append(next(iter(name_replicas(name, zones).values())))
         await start_nodes(first_nodes, self.backend, launcher)
 
     async def start_standbys(self, which: range, launcher: Launcher) -> None:
@@ -286,7 +288,9 @@ class Started:
         nodes = [
             node
             for index in which
-            for node in list(nodes_of(operator_name(index), self.plan.zones_of(index)).values())[1:]
+            for node in list(
+                name_replicas(operator_name(index), self.plan.zones_of(index)).values()
+            )[1:]
         ]
         await start_nodes(nodes, self.backend, launcher)
 
@@ -296,7 +300,7 @@ class Started:
         last_error = "no answer yet"
         while time.monotonic() < deadline:
             for process in ("enclave", "host"):
-                node = next(iter(nodes_of(name, self.plan.zones_of(index)).values()))
+                node = next(iter(name_replicas(name, self.plan.zones_of(index)).values()))
                 self.backend.check_runs(f"{node}/{process}")
             try:
                 reply = await transport.ask(index, Frame(STATUS))

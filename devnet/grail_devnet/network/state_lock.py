@@ -16,7 +16,7 @@ from pathlib import Path
 
 from grail.display.notebook import print_status_line
 from grail.errors import Unavailable
-from grail.storage.private_files import unwritable
+from grail.storage.private_files import make_unwritable_error
 
 WAIT_SECONDS = 600.0
 """How long a program waits for the lock."""
@@ -74,14 +74,14 @@ def _try_lock_file(path: Path) -> int | None:
         try:
             fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
         except OSError as exc:
-            raise unwritable(path, exc) from exc
+            raise make_unwritable_error(path, exc) from exc
         try:
             fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except OSError as exc:
             os.close(fd)
             if isinstance(exc, BlockingIOError):
                 return None
-            raise unwritable(path, exc) from exc
+            raise make_unwritable_error(path, exc) from exc
         if os.fstat(fd).st_nlink:
             return fd
         os.close(fd)  # the last holder has deleted this file meanwhile

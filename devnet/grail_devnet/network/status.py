@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 
 import anyio
 
-from grail.display import Cell, Table, frame
+from grail.display import Cell, Table, make_frame
 from grail.errors import GrailError, Unavailable
 from grail.node.node import Node
 from grail.node.own_node import is_on_own_node
@@ -24,7 +24,7 @@ from grail.storage.network_file import NetworkFile, Operator
 from grail.views.replicas import Replica, ReplicaState
 from grail_devnet.backend import bitcoind_process, sandbox
 from grail_devnet.backend.processes import Process
-from grail_devnet.bootstrap.zones import nodes_of
+from grail_devnet.bootstrap.zones import name_replicas
 from grail_devnet.network import clusters
 from grail_devnet.network.launcher import NAME as NSM
 from grail_devnet.network.state import StateFolder
@@ -189,7 +189,7 @@ class Status(Table):
     def to_frame(self) -> Any:
         """A pandas DataFrame with a row for the node, and for each replica of an operator."""
         # Programs may select rows by this value, so it cannot follow the display's wording.
-        return frame(self._head(), self._list_rows("stands by"))
+        return make_frame(self._head(), self._list_rows("stands by"))
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         return self._list_rows("standby")
@@ -264,7 +264,7 @@ def read_replicas(
 
 
 def _read_cluster(operator: Operator, process_states: dict[str, str]) -> tuple[Replica, ...]:
-    nodes = nodes_of(operator.name, operator.zones)
+    nodes = name_replicas(operator.name, operator.zones)
     try:
         active_zone, _ = clusters.working(operator)
         roles = dict.fromkeys(nodes, ReplicaState.STANDBY) | {active_zone: ReplicaState.ACTIVE}
@@ -347,7 +347,7 @@ async def gather(
         answer = answers[operator.name]
         status = answer if isinstance(answer, frames.Status) else None
         zone, active_node = clusters.working(operator)
-        nodes = nodes_of(operator.name, operator.zones)
+        nodes = name_replicas(operator.name, operator.zones)
         operators.append(
             OperatorStatus(
                 name=operator.name,

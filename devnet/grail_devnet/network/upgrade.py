@@ -24,7 +24,7 @@ from grail_devnet.aws.kms_keys import KmsKey
 from grail_devnet.aws.nsm_authority import Authority
 from grail_devnet.aws.nsm_module import EmulatedModule
 from grail_devnet.backend.processes import ProcessBackend
-from grail_devnet.bootstrap.zones import nodes_of
+from grail_devnet.bootstrap.zones import name_replicas
 from grail_devnet.image import launch
 from grail_devnet.image.measure import Image, measured_before
 from grail_devnet.network import clusters
@@ -50,11 +50,11 @@ def installed(folder: StateFolder, configuration: Configuration) -> Image:
         )
     # A build gets its number only when it is complete, so a killed upgrade leaves none half made.
     if folder.next_build.exists():
-        launch.removed(folder.next_build)
-    new_image = launch.made(folder.next_build)
+        launch.remove_folder(folder.next_build)
+    new_image = launch.write_image(folder.next_build)
     for existing_image in map(measured_before, folder.builds):
         if existing_image.pcrs == new_image.pcrs:
-            launch.removed(new_image.folder)
+            launch.remove_folder(new_image.folder)
             return existing_image
     target = folder.build(len(folder.builds) + 1)
     believe(target.with_suffix(".json"), new_image.measurement(folder.configuration.read_bytes()))
@@ -102,7 +102,7 @@ class Upgrade:
     async def _upgrade_operator(self, operator: Operator) -> None:
         old_pcr0 = self._read_running_pcr0(operator)
         new_pcr0 = self.image.pcrs[0]
-        nodes = list(nodes_of(operator.name, operator.zones).values())
+        nodes = list(name_replicas(operator.name, operator.zones).values())
         if old_pcr0 != new_pcr0:
             self._generate_next_kms_key(operator, old_pcr0, new_pcr0)
             try:

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Self
 
 from grail.bitcoin.network import REGTEST, Chain
-from grail.display import amount
+from grail.display import format_amount
 from grail.errors import InvalidInput, NodeError, NodeUnfit, NotOnThisNetwork
 from grail.node.node import Node
 from grail.node.own_node import (
@@ -112,7 +112,7 @@ class UsersNode:
         elif (sats := compute_faucet_rewards(height := await node.getblockcount())) < MIN_SATS:
             raise NodeUnfit(
                 f"node {node.url}: its chain has no subsidy left: the {COINS} blocks after block "
-                f"{height:,} would pay {amount(sats)}, and a devnet needs {MIN_SATS:,}",
+                f"{height:,} would pay {format_amount(sats)}, and a devnet needs {MIN_SATS:,}",
                 hint="let a wallet pay with --wallet FILE, or start a node with an empty -datadir",
             )
         return chain
@@ -143,7 +143,8 @@ async def _check_wallet_balance(node: Node, account: Account) -> None:
     sats = sum(coin.sats for coin in await Faucet(node, account).scan_mature_coins())
     if sats < MIN_SATS:
         raise InvalidInput(
-            f"wallet {account.name} has {amount(sats)} confirmed, and a devnet needs {MIN_SATS:,}",
+            f"wallet {account.name} has {format_amount(sats)} confirmed, "
+            f"and a devnet needs {MIN_SATS:,}",
             hint=f"pay it, and try again after a block: bitcoin-cli -{account.chain.name} "
             f"sendtoaddress {account.address} {10 if account.chain == REGTEST else 0.05}",
         )
@@ -167,7 +168,7 @@ def compute_faucet_rewards(height: int) -> int:
 async def create_mining_faucet(node: Node, folder: Path, progress: Callable[[str], None]) -> Faucet:
     """Mine the coins of a new faucet."""
     if (sats := compute_faucet_rewards(await node.getblockcount())) < LOW_FUNDS_SATS:
-        progress(f"the faucet gets only {amount(sats)}: rewards have halved on this chain")
+        progress(f"the faucet gets only {format_amount(sats)}: rewards have halved on this chain")
     faucet = Faucet.create(node, folder)
     await faucet.mine(MATURITY + COINS)
     return faucet

@@ -22,7 +22,7 @@ from pathlib import Path
 from grail.errors import GrailError, InvalidInput, TooLarge
 from grail.protocol.attestation import nsm
 from grail.protocol.requests.frames import announced, lengthened
-from grail.storage.private_files import private_folder
+from grail.storage.private_files import ensure_private_folder
 from grail_devnet.aws.kms_service import KmsServer
 from grail_devnet.aws.nsm_module import EmulatedModule
 
@@ -37,7 +37,7 @@ def open_unix_listener(path: Path) -> socket.socket:
 
     `path` appears only when the socket accepts connections. Raises `InvalidInput`.
     """
-    private_folder(path.parent)
+    ensure_private_folder(path.parent)
     listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     temp_path = path.with_name(f"{path.name}~")
     try:

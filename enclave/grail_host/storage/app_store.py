@@ -22,7 +22,7 @@ from grail.errors import GrailError, InvalidInput, Refused
 from grail.protocol.charms.bundle import MAX_BUNDLE, Bundle, vk_of
 from grail.protocol.requests.apps import MAX_FAMILY, Part, Sizes
 from grail.protocol.requests.files import MAX_FILE
-from grail.storage.private_files import private_folder
+from grail.storage.private_files import ensure_private_folder
 from grail_host.runtime.settings import APP_MEGABYTES
 from grail_host.storage.storage_area import BlobFolder, StorageArea, StorageClaim
 
@@ -52,7 +52,7 @@ class AppStore:
         megabytes: Sizes = APP_MEGABYTES,
         removed: Collection[bytes] = (),
     ) -> None:
-        self.folder = folder and private_folder(private_folder(folder) / FOLDER)
+        self.folder = folder and ensure_private_folder(ensure_private_folder(folder) / FOLDER)
         self.removed = frozenset(removed)
 
         def make_area(kind: str, size: int, share_divisor: int, reserve: int = 0) -> StorageArea:

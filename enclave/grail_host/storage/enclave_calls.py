@@ -22,7 +22,7 @@ from typing import Any, Final
 from grail.codec import decode, encode
 from grail.errors import GrailError, InvalidInput, StoreTaken
 from grail.protocol.requests.frames import announced
-from grail.storage.private_files import private_folder, read_private
+from grail.storage.private_files import ensure_private_folder, read_private
 from grail.wire import U64, answered, read
 from grail_enclave.system.host_calls import (
     ACCESS,
@@ -281,7 +281,7 @@ def _log_enclave_exit(why: Text) -> None:
 def _create_listener(path: Address) -> socket.socket:
     if not isinstance(path, Path):
         return bound(path)
-    private_folder(path.parent)
+    ensure_private_folder(path.parent)
     temp_path = path.with_name(f"{path.name}~")
     temp_path.unlink(missing_ok=True)
     listener = bound(temp_path)

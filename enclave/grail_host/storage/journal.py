@@ -17,7 +17,7 @@ from pathlib import Path
 from grail.errors import GrailError, Unavailable
 from grail.protocol.requests.frames import COMMIT, Frame, read_sign
 from grail.protocol.rounds.messages import Family
-from grail.storage.private_files import private_folder, write_private
+from grail.storage.private_files import ensure_private_folder, write_private
 
 log = logging.getLogger("grail_host")
 
@@ -57,7 +57,7 @@ class FolderJournal(Journal):
 
     def __init__(self, folder: Path) -> None:
         super().__init__()
-        self._folder = private_folder(folder)
+        self._folder = ensure_private_folder(folder)
         self._is_disk_full = False
 
     def flush(self) -> None:

@@ -18,7 +18,7 @@ from pathlib import Path
 
 from grail.errors import Refused
 from grail.protocol.requests.apps import FULL, on_disk
-from grail.storage.private_files import private_folder, unwritable, write_private
+from grail.storage.private_files import ensure_private_folder, make_unwritable_error, write_private
 
 DISK_RESERVE = 500_000_000
 """Bytes of the disk that uploads leave free, for the enclave's sealed store and the journal. On a
@@ -50,7 +50,7 @@ class BlobFolder:
     """Files with names of 32 bytes, read on demand. Without a `folder`, they are in memory."""
 
     def __init__(self, folder: Path | None) -> None:
-        self._folder = folder and private_folder(folder)
+        self._folder = folder and ensure_private_folder(folder)
         self._memory: dict[bytes, bytes] = {}
 
     def __iter__(self) -> Iterator[bytes]:
@@ -103,7 +103,7 @@ class BlobFolder:
             try:
                 (self._folder / name.hex()).unlink(missing_ok=True)
             except OSError as exc:
-                raise unwritable(self._folder, exc) from exc
+                raise make_unwritable_error(self._folder, exc) from exc
 
 
 class StorageArea:

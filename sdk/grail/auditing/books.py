@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from grail.auditing.counterexamples import format_step
 from grail.auditing.redemptions import count_shares
-from grail.contract.app_class.utxo_classes import several_of
+from grail.contract.app_class.utxo_classes import get_list_fields
 from grail.contract.audit.invariant import Step
 from grail.contract.audit.leaf_classes import flatten_types
 from grail.contract.audit.simulation import AuditChain
@@ -250,7 +250,7 @@ class Books:
 
 def format_field(chain: AuditChain, name: str) -> str:
     """Return the code that reads a stored field, which may be an item of a list."""
-    for list_name, list_field in several_of(chain.app).items():
+    for list_name, list_field in get_list_fields(chain.app).items():
         if name in list_field.names:
             return f"self.{list_name}[{list_field.names.index(name)}]"
     return f"self.{name}"

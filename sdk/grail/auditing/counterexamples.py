@@ -29,7 +29,7 @@ from grail.contract.audit.steps import (
     Value,
 )
 from grail.contract.datatypes.maps.hashes import Note
-from grail.display import amount
+from grail.display import format_amount
 from grail.display.amounts import NO_DECIMALS
 
 _COUNTABLE_UNITS = ("sats", "shares", "blocks")
@@ -72,8 +72,12 @@ def format_theft(chain: AuditChain, plan: TheftPlan) -> Iterator[str]:
         yield format_step(chain, move.step, move.result)
     when = "one transaction" if len(calls) == 1 else f"{len(calls)} transactions of one block"
     money = NO_DECIMALS.of(unit)
-    gain = f"zoe gains {amount(plan.profit, money)} in {when}"
-    funds = f"{amount(plan.capital, money)} of her own" if plan.capital else "no funds of her own"
+    gain = f"zoe gains {format_amount(plan.profit, money)} in {when}"
+    funds = (
+        f"{format_amount(plan.capital, money)} of her own"
+        if plan.capital
+        else "no funds of her own"
+    )
     market = " and another exchange for these tokens" if plan.reserves else ""
     yield f"{gain}, using {funds}{market}"
     yield theft.cause
@@ -82,7 +86,8 @@ def format_theft(chain: AuditChain, plan: TheftPlan) -> Iterator[str]:
 def format_skimming(chain: AuditChain, skim: collecting.Skimming) -> tuple[str, ...]:
     """Return the steps that steal a waiting payment, their gain and its cause."""
     lines = (format_step(chain, move.step, move.result) for move in skim.moves)
-    gains = f"zoe gains {amount(skim.gain, NO_DECIMALS.of(chain.units[skim.at]))} in one block"
+    gain = format_amount(skim.gain, NO_DECIMALS.of(chain.units[skim.at]))
+    gains = f"zoe gains {gain} in one block"
     return *lines, gains, collecting.CAUSE
 
 
@@ -144,7 +149,7 @@ def summarize_step(chain: AuditChain, step: StepInput, result: StepResult) -> st
 
 def _format_amount(number: int, unit: str) -> str:
     is_singular = number == 1 and unit in _COUNTABLE_UNITS
-    return amount(number, NO_DECIMALS.of(unit.removesuffix("s") if is_singular else unit))
+    return format_amount(number, NO_DECIMALS.of(unit.removesuffix("s") if is_singular else unit))
 
 
 def _may_read_height(chain: AuditChain) -> bool:

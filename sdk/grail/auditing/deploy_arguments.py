@@ -11,7 +11,7 @@ from typing import Any
 from grail.auditing.leaves import flatten_arguments, replace_arguments
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.secret import Secret
-from grail.contract.app_class.utxo_classes import defaults_of, maps_of, several_of
+from grail.contract.app_class.utxo_classes import get_field_defaults, get_list_fields, get_maps
 from grail.contract.audit.named_values import OWNERS, ExampleNote, NamedId
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import StepInput, Value
@@ -59,9 +59,9 @@ class DeployArguments:
 
 def _convert_argument(chain: AuditChain, name: str, value: object) -> dict[str, Value]:
     types: dict[str, Any] = {**chain.types[0], **chain.types_of(DEPLOY)}
-    lists = {n: field for n, field in several_of(chain.app).items() if ... in field.start}
-    maps = maps_of(chain.app)
-    defaults = defaults_of(chain.app)
+    lists = {n: field for n, field in get_list_fields(chain.app).items() if ... in field.start}
+    maps = get_maps(chain.app)
+    defaults = get_field_defaults(chain.app)
     hidden = {
         *defaults,
         *(item for list_field in lists.values() for item in list_field.names),

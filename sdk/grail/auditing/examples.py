@@ -6,9 +6,9 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from grail.auditing.deploy_arguments import convert_list, convert_value
-from grail.contract.app_class.escrow import escrows_of
+from grail.contract.app_class.escrow import get_hinted_escrows
 from grail.contract.app_class.secret import Secret
-from grail.contract.app_class.utxo_classes import actions_of, coins_of
+from grail.contract.app_class.utxo_classes import get_actions, get_hinted_coin_classes
 from grail.contract.audit.named_values import NamedId
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import Example, Value
@@ -52,10 +52,10 @@ class _Converter:
 
     def _convert_arguments(self, action: str, arguments: Mapping[str, object]) -> dict[str, Value]:
         app = self._chain.app
-        if action not in actions_of(app):
+        if action not in get_actions(app):
             raise InvalidInput(
                 f"{app.__name__} has no action {action!r:.60}",
-                hint=f"it has: {', '.join(actions_of(app))}. Pass deploy arguments with deploy=",
+                hint=f"it has: {', '.join(get_actions(app))}. Pass deploy arguments with deploy=",
             )
         types = {**self._chain.types_of(action), **self._chain.get_parameter_groups(action)}
         values = {}
@@ -77,7 +77,11 @@ class _Converter:
                 f"got a value of type {type(value).__name__}, expected a grail.{type_.__name__}",
                 hint="pass one, or omit this argument",
             )
-        if isinstance(type_, MessageType) or coins_of(type_) or escrows_of(type_):
+        if (
+            isinstance(type_, MessageType)
+            or get_hinted_coin_classes(type_)
+            or get_hinted_escrows(type_)
+        ):
             raise InvalidInput(
                 "the audit chooses its own coins, escrows and signed messages",
                 hint="omit this argument",

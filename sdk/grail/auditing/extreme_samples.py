@@ -14,7 +14,7 @@ from typing import Any
 
 from grail.auditing.leaves import NUMBER_TYPES, build_stored, clamp_to_type
 from grail.auditing.random_steps import StepGenerator
-from grail.contract.app_class.utxo_classes import defaults_of, several_of
+from grail.contract.app_class.utxo_classes import get_field_defaults, get_list_fields
 from grail.contract.audit.leaf_classes import flatten_row
 from grail.contract.audit.messages import MessageArgument
 from grail.contract.audit.named_values import OWNERS, NamedValue
@@ -169,8 +169,8 @@ def _find_constant_fields(chain: AuditChain) -> set[str]:
     """Return the author's single-value fields that have a default, and that nothing assigns."""
     if "setattr" in chain.used_names:
         return set()
-    fields = set(defaults_of(chain.app)) - {"shares", "opened", "last_block"}
-    for list_field in several_of(chain.app).values():
+    fields = set(get_field_defaults(chain.app)) - {"shares", "opened", "last_block"}
+    for list_field in get_list_fields(chain.app).values():
         fields -= set(list_field.names)
     for function in chain.layout.code.functions:
         tree = source.parse_function(function)

@@ -19,7 +19,7 @@ from grail.auditing.random_steps import StepGenerator
 from grail.auditing.search import Search
 from grail.auditing.sequences import GainSimplifier, Moves, replay_steps, try_step
 from grail.auditing.thief import ExecutedStep
-from grail.contract.app_class.escrow import escrows_of
+from grail.contract.app_class.escrow import get_hinted_escrows
 from grail.contract.app_class.secret import Secret
 from grail.contract.audit.named_values import ZOE
 from grail.contract.audit.simulation import AuditChain
@@ -237,7 +237,9 @@ def list_skipped_actions(generator: StepGenerator) -> list[str]:
         name
         for name, parameters in generator.actions.items()
         if any(
-            type_ in (Secret, Note, Bytes32) or isinstance(type_, MessageType) or escrows_of(type_)
+            type_ in (Secret, Note, Bytes32)
+            or isinstance(type_, MessageType)
+            or get_hinted_escrows(type_)
             for type_ in parameters.values()
         )
     ]

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from grail.auditing import losses
 from grail.auditing.search import Search
 from grail.auditing.violations import InvariantChecker
-from grail.contract.app_class.utxo_classes import attributes_of
+from grail.contract.app_class.utxo_classes import get_class_attributes
 from grail.contract.audit.invariant import Step, has_worth_method
 from grail.contract.audit.steps import SearchNode, StepInput
 from grail.contract.compiled.description_checks.sales import find_declared_trades
@@ -146,7 +146,7 @@ def _write_changes(search: Search) -> str:
     owned = [class_ for class_, types in coins if Owner in types.values()]
     names = [
         name
-        for name, member in attributes_of(search.app).items()
+        for name, member in get_class_attributes(search.app).items()
         if isinstance(member, type) and member in owned
     ]
     return " + ".join(f"step.changes(self.{name})" for name in names) or "[]"

@@ -25,19 +25,19 @@ from grail.auditing.leaves import (
 )
 from grail.auditing.map_entries import EntryChooser
 from grail.contract.app_class.call import DEPLOY
-from grail.contract.app_class.escrow import escrows_of
+from grail.contract.app_class.escrow import get_hinted_escrows
 from grail.contract.app_class.secret import Secret
 from grail.contract.app_class.utxo_classes import (
     MainUtxo,
-    actions_of,
-    coins_of,
     collect_app_code,
-    defaults_of,
-    fields_of,
     find_app_field_for_coin,
+    get_actions,
+    get_field_defaults,
+    get_fields,
+    get_hinted_coin_classes,
+    get_list_fields,
+    get_maps,
     get_own_tokens,
-    maps_of,
-    several_of,
 )
 from grail.contract.audit.leaf_classes import flatten_row
 from grail.contract.audit.map_views import build_map_view
@@ -130,24 +130,28 @@ class StepGenerator:
         self.chain = chain
         self.random = random
         self.actions = {
-            name: chain.get_parameters(method) for name, method in actions_of(chain.app).items()
+            name: chain.get_parameters(method) for name, method in get_actions(chain.app).items()
         }
         types = [(n, t) for parameters in self.actions.values() for n, t in parameters.items()]
         self.price_names = sorted({name for name, type_ in types if _is_price(type_)})
         self.direct_actions = [
             name
             for name, parameters in self.actions.items()
-            if not any(_is_price(type_) or escrows_of(type_) for type_ in parameters.values())
+            if not any(
+                _is_price(type_) or get_hinted_escrows(type_) for type_ in parameters.values()
+            )
         ]
         """The actions that users call if this is the app in another app's field."""
-        self._defaults = defaults_of(chain.app)
+        self._defaults = get_field_defaults(chain.app)
         self._collects = chain.layout.code.uses("collect")
         self._may_own = self._collects or chain.layout.code.uses("call") or chain.layout.has_swaps
         number = chain.layout.number
 
         def own_coins(type_: object) -> Sequence[Any]:
             return [
-                kind for kind in coins_of(type_) if not find_app_field_for_coin(chain.app, kind)
+                kind
+                for kind in get_hinted_coin_classes(type_)
+                if not find_app_field_for_coin(chain.app, kind)
             ]
 
         self.coin_kinds = {
@@ -190,7 +194,7 @@ class StepGenerator:
         chain = self.chain
         fields = chain.types[0]
         types: dict[str, Any] = {n: type_ for n, type_ in fields.items() if n not in self._defaults}
-        maps = {name: app_map for name, app_map in maps_of(chain.app).items() if app_map.is_given}
+        maps = {name: app_map for name, app_map in get_maps(chain.app).items() if app_map.is_given}
         types = {
             n: t
             for n, t in types.items()
@@ -483,15 +487,15 @@ class StepGenerator:
         if type_ is PublicKey:  # usually the sender's own
             is_own = sender in OWNERS and self.random.random() < 0.8
             return KEYS[OWNERS.index(sender)] if is_own else self.random.choice(KEYS)
-        if escrow_types := escrows_of(type_):
-            numbers = len(fields_of(escrow_types[0])) - 1
+        if escrow_types := get_hinted_escrows(type_):
+            numbers = len(get_fields(escrow_types[0])) - 1
             if type_ is escrow_types[0]:
                 return self._choose_escrow(numbers, sender, state)
             count = self.random.choice((1, 1, 2, 3))
             return tuple(self._choose_escrow(numbers, sender, state) for _ in range(count))
         if (
             state
-            and (kinds := coins_of(type_))
+            and (kinds := get_hinted_coin_classes(type_))
             and (field := find_app_field_for_coin(self.chain.app, kinds[0]))
         ):
             chain, other = state.others[field]
@@ -726,7 +730,7 @@ def _find_index_names(chain: AuditChain) -> dict[str, int]:
     lengths = {
         name: len(list_field.names)
         for coin_class in classes
-        for name, list_field in several_of(coin_class).items()
+        for name, list_field in get_list_fields(coin_class).items()
     }
     index_lengths: dict[str, int] = {}
     for function in chain.layout.code.functions:

@@ -11,7 +11,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from grail.auditing.leaves import NUMBER_TYPES
-from grail.contract.app_class.utxo_classes import actions_of
+from grail.contract.app_class.utxo_classes import get_actions
 from grail.contract.audit.invariant import has_worth_method
 from grail.contract.audit.named_values import ZOE
 from grail.contract.audit.simulation import AuditChain
@@ -38,7 +38,7 @@ def generate_redemptions(
     chain: AuditChain, token: int | None = None
 ) -> Iterator[tuple[StepInput, str]]:
     """Yield each call that may redeem shares, with the parameter for their number."""
-    for action in actions_of(chain.app):
+    for action in get_actions(chain.app):
         types = chain.types_of(action)
         numbers = [name for name, type_ in types.items() if type_ in NUMBER_TYPES]
         # The other parameters are usually minimum amounts and a receiver.

@@ -26,9 +26,9 @@ from grail.auditing.violations import Violation
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.utxo_classes import (
     MainUtxo,
-    actions_of,
     collect_app_code,
-    view_methods_of,
+    get_actions,
+    get_view_methods,
 )
 from grail.contract.audit.other_apps import create_mutant_chain
 from grail.contract.audit.rules import Mutation, Rule, compile_mutations
@@ -155,7 +155,11 @@ class RedundancyFinder:
             first = find_rejection(previous, state, step)
             later = first and find_rejection(mutant, state, step)
             if first and later and (first.line, first.message) != (later.line, later.message):
-                place = location.place(later.file, later.line) if later.line else "another check"
+                place = (
+                    location.format_location(later.file, later.line)
+                    if later.line
+                    else "another check"
+                )
                 return f"{place} rejects the same calls"
         return ""
 
@@ -232,7 +236,7 @@ def _is_in_class(class_: type, rule: Rule) -> bool:
 
 
 def _is_never_called(chain: AuditChain, rule: Rule) -> bool:
-    methods = (*source.APP_HOOKS, *actions_of(chain.app), *view_methods_of(chain.app))
+    methods = (*source.APP_HOOKS, *get_actions(chain.app), *get_view_methods(chain.app))
     return rule.without[0].keys().isdisjoint(chain.layout.code.find_called_functions(*methods))
 
 

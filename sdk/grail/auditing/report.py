@@ -50,12 +50,12 @@ from grail.contract.datatypes.declarations.invariants import (
     has_invariant,
 )
 from grail.contract.execution import syntax
-from grail.display import amount
+from grail.display import format_amount
 from grail.display.amounts import NO_DECIMALS
 from grail.display.notebook import print_status_line
-from grail.display.progress import is_interactive, showing
+from grail.display.progress import is_interactive, open_progress_bar
 from grail.errors import InvalidInput
-from grail.user_input.quantities import whole
+from grail.user_input.quantities import read_integer
 
 FURTHER_SEEDS = 2
 """Number of seeds that are tried after a broken invariant, for each unit of effort."""
@@ -77,7 +77,7 @@ def audit(
     Raises `InvalidInput` if nobody can deploy the app, or if the app uses unsupported Python.
     """
     with prefix_errors("effort"):
-        effort = whole(effort, "times")
+        effort = read_integer(effort, "times")
     if effort < 1:
         raise InvalidInput(
             f"effort: got {effort}, expected 1 or more",
@@ -95,7 +95,7 @@ def audit(
         if progress and not is_interactive():  # a log shows no progress bar
             print_status_line(f"{title}: {text}")
 
-    with showing(title, GAMES * len(seeds) + len(rules), shown=progress) as advance:
+    with open_progress_bar(title, GAMES * len(seeds) + len(rules), shown=progress) as advance:
         report = _run_stages(search, rules, seeds, advance, log_status)
         locks = _find_locks(search, seeds)
     has_invariants = has_own_invariants(app)
@@ -393,10 +393,12 @@ def _check_thefts_without_rule(search: Search, rule: Rule, seed: int) -> Finding
     for codes in rule.without:
         chain = create_mutant_chain(search.chain, codes)
         if plan := _find_theft_plan(search, chain, seed):
-            gains = f"zoe gains {amount(plan.profit, NO_DECIMALS.of(chain.units[plan.money]))}"
+            gain = format_amount(plan.profit, NO_DECIMALS.of(chain.units[plan.money]))
+            gains = f"zoe gains {gain}"
             return Finding(rule, gains, thief.INVARIANT_TEXT, tuple(format_theft(chain, plan)))
         if skim := collecting.find_skimming(chain, seed, _list_nodes(search)):
-            gains = f"zoe gains {amount(skim.gain, NO_DECIMALS.of(chain.units[skim.at]))}"
+            gain = format_amount(skim.gain, NO_DECIMALS.of(chain.units[skim.at]))
+            gains = f"zoe gains {gain}"
             return Finding(rule, gains, collecting.INVARIANT_TEXT, format_skimming(chain, skim))
     return Finding(rule, NOTHING)
 

@@ -12,7 +12,7 @@ from grail.auditing.random_steps import StepGenerator
 from grail.auditing.thief import ExecutedStep, PriceTheft
 from grail.contract.app_class.parameters import format_keywords
 from grail.contract.app_class.secret import Secret
-from grail.contract.app_class.utxo_classes import several_of
+from grail.contract.app_class.utxo_classes import get_list_fields
 from grail.contract.audit.leaf_classes import flatten_row
 from grail.contract.audit.messages import MessageArgument
 from grail.contract.audit.named_values import (
@@ -209,7 +209,7 @@ class TheftScript:
 
     def _format_deploy(self, chain: AuditChain, first: StepInput) -> str:
         values = {name: self._format_argument(chain, first, name) for name in first.args}
-        for name, several in several_of(chain.app).items():
+        for name, several in get_list_fields(chain.app).items():
             if all(item in values for item in several.names):
                 values[name] = f"[{', '.join(values.pop(item) for item in several.names)}]"
         arguments = ", ".join(format_keywords(chain.get_parameter_groups(first.action), values))

@@ -22,11 +22,11 @@ from typing import Any
 from grail.calls.open_blocks import watch_call
 from grail.calls.tracebacks import shorten_traceback
 from grail.errors import GrailError
-from grail.runtime.web_wording import advice
+from grail.runtime.web_wording import add_web_wording
 
 Callback = Callable[[], object]
 
-SAFE_TO_REPEAT_HINT = advice(
+SAFE_TO_REPEAT_HINT = add_web_wording(
     "The same call again returns its receipt and pays nothing more. This holds for 144 "
     "blocks (a day), or for ever if the call has a key (once=, --once)",
     web="The same call again returns its receipt and pays nothing more. This holds for 144 "

@@ -21,7 +21,15 @@ from grail.client.arguments.app_arguments import CoinHandle
 from grail.client.chain.apps import owners
 from grail.client.chain.apps.known_adapters import name_adapter
 from grail.client.guards.leaf_values import read_state_fields
-from grail.client.maps.views import MapView, Read, SetView, has_map_decimals, plain, published, told
+from grail.client.maps.views import (
+    MapView,
+    Read,
+    SetView,
+    convert_for_json,
+    has_map_decimals,
+    published,
+    told,
+)
 from grail.client.results.record_frames import build_field_columns
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.compiled.claims import HASHES
@@ -33,7 +41,7 @@ from grail.contract.datatypes.abi.scalars import OWNER, U64
 from grail.contract.datatypes.abi.types import Scalar, join_path
 from grail.contract.datatypes.bytes32.halves import join_field_pieces
 from grail.contract.datatypes.maps.journal import Column
-from grail.display import Cell, Renderable, Table, amount, text_of
+from grail.display import Cell, Renderable, Table, format_amount, format_cell_text
 from grail.display.amounts import (
     UNITS_NOTE,
     Denomination,
@@ -42,7 +50,7 @@ from grail.display.amounts import (
     get_denominations,
     get_display_denominations,
 )
-from grail.display.frames import frame, rows_to_columns
+from grail.display.frames import make_frame, rows_to_columns
 from grail.draft.app_call import NO_COIN, AppOnChain, Planned
 from grail.draft.draft import CARRIER
 from grail.draft.escrow import OpenEscrow
@@ -61,7 +69,7 @@ from grail.wallet.amount_formatter import (
 from grail.wallet.coins import Coin
 from grail.wallet.named_tokens import has_token_with_decimals
 from grail.wallet.named_values import ByOwner, Gets, OwnerName, TokenName
-from grail.wallet.payee import scripts
+from grail.wallet.payee import map_scripts_to_names
 
 INTERNAL_FIELDS = frozenset({"last_block", "opened", "shares"})
 """The fields that the SDK adds to the state of every app."""
@@ -155,7 +163,7 @@ class CoinView(EnumHolder, Renderable):
     def as_dict(self) -> dict[str, Any]:
         """Plain values, ready for JSON."""
         stale = {"stale because": self._warning} if self._warning else {}
-        fields = {name: plain(value) for name, value in self.fields.items()}
+        fields = {name: convert_for_json(value) for name, value in self.fields.items()}
         tokens = get_denominations(self.holds).select(self.holds)
         decimals = tokens.as_dict("token decimals" if "decimals" in fields else "decimals")
         return {**fields, "holds": dict(self.holds), **decimals, **stale}
@@ -173,7 +181,7 @@ class CoinView(EnumHolder, Renderable):
             names.sort(key=lambda name: name in INTERNAL_FIELDS)
         rows: list[Sequence[Cell]] = [(name, format_field_value(fields[name])) for name in names]
         tokens = get_display_denominations(self.holds)
-        holdings = [amount(units, tokens.of(token)) for token, units in self.holds.items()]
+        holdings = [format_amount(units, tokens.of(token)) for token, units in self.holds.items()]
         return rows + [("holds", holding) for holding in holdings or ["nothing"]]
 
 
@@ -236,7 +244,7 @@ class Positions(Table, list[CoinView]):
 
     def to_frame(self) -> Any:
         """A pandas DataFrame with a row for each coin. Raises `Unavailable` without pandas."""
-        return frame(
+        return make_frame(
             self._head(), self._format_rows(self, attrgetter("fields")), build_record_columns(self)
         )
 
@@ -270,7 +278,7 @@ class Positions(Table, list[CoinView]):
             (
                 coin.what,
                 *map(_to_table_cell, map(get_fields(coin).get, names)),
-                units_told(coin.holds, tokens),
+                format_units_line(coin.holds, tokens),
             )
             for coin in coins
         ]
@@ -283,7 +291,11 @@ def build_record_columns(coins: Sequence[CoinView]) -> dict[str, list[Any]]:
     for coin in coins:
         fields = coin.fields.items()
         rows.append(
-            {name: plain(value) for name, value in fields if isinstance(value, tuple | list)}
+            {
+                name: convert_for_json(value)
+                for name, value in fields
+                if isinstance(value, tuple | list)
+            }
         )
         lists |= {name for name, value in fields if isinstance(value, list)}
     return build_field_columns(rows_to_columns(rows), lists)
@@ -401,7 +413,9 @@ class CoinViews:
         names = [name for name, _ in escrow_class.fields]
         fields: dict[str, Any] = {"owner": self.owner(script_fe(escrow.terms.owner_script))}
         app_fields = dict(list(zip(names, escrow.terms.numbers, strict=True))[1:])
-        fields = beside(fields, app_fields, {"take_back_at": escrow.take_back_at or "no block yet"})
+        fields = merge_with_app_fields(
+            fields, app_fields, {"take_back_at": escrow.take_back_at or "no block yet"}
+        )
         coin = escrow.coin
         units = {app: coin.units(app) for app in coin.charms}
         return CoinView(  # type: ignore[call-arg]  # mypy misses the InitVar
@@ -532,7 +546,7 @@ class CoinViews:
 
     @cached_property
     def _wallet_owners(self) -> dict[int, tuple[str, bytes | None]]:
-        names_by_script = scripts(self._session.store, self._session.network.chain)
+        names_by_script = map_scripts_to_names(self._session.store, self._session.network.chain)
         apps = owners.index_app_owners(self._session)
         return apps | {
             script_fe(script): (name, script) for script, name in names_by_script.items()
@@ -561,7 +575,7 @@ class CoinViews:
         return self._make_gets(units_by_name | ({"sats": sats - CARRIER} if sats > CARRIER else {}))
 
 
-def serial_of(coin: CoinView) -> tuple[int, int]:
+def get_kind_and_serial(coin: CoinView) -> tuple[int, int]:
     """A coin's kind and its serial number; zeros for the main UTXO and for escrows."""
     handle = coin.handle
     return (handle.kind, handle.serial) if isinstance(handle, CoinHandle) else (0, 0)
@@ -573,16 +587,16 @@ def _to_table_cell(value: int | bool | str | list[int] | None) -> Cell:
     if isinstance(value, MapView | SetView):
         return told(value)
     if is_enum_member(value) or (isinstance(value, list) and any(map(is_enum_member, value))):
-        return str(plain(value))
+        return str(convert_for_json(value))
     return escaped(str(value)) if isinstance(value, bool | list | str | bytes) else value
 
 
 def format_field_value(value: Any) -> str:
     """Format the value of a coin's field as one line."""
-    return "None" if value is None else text_of(_to_table_cell(value))
+    return "None" if value is None else format_cell_text(_to_table_cell(value))
 
 
-def beside(
+def merge_with_app_fields(
     first: Mapping[str, Any], fields: Mapping[str, Any], last: Mapping[str, Any] | None = None
 ) -> dict[str, Any]:
     """Merge the SDK's values with an app's fields. On a clash, the app's `x` is `field x`."""
@@ -593,33 +607,36 @@ def beside(
     return {**first, **app_fields, **(last or {})}
 
 
-def units_told(held: Gets, tokens: Denominations | None = None) -> str:
+def format_units_line(held: Gets, tokens: Denominations | None = None) -> str:
     """Format amounts of tokens as one line."""
     tokens = tokens or get_denominations(held)
-    return ", ".join(amount(units, tokens.of(token)) for token, units in held.items())
+    return ", ".join(format_amount(units, tokens.of(token)) for token, units in held.items())
 
 
 def format_flows(gets: Gets, sign: Literal[-1, 1], tokens: Denominations | None = None) -> str:
     """Format what a sender pays (-1), or receives (1), as one line."""
     tokens = tokens or get_display_denominations(gets)
-    return ", ".join(amount(abs(n), tokens.of(token)) for token, n in gets.items() if n * sign > 0)
+    return ", ".join(
+        format_amount(abs(n), tokens.of(token)) for token, n in gets.items() if n * sign > 0
+    )
 
 
-def coin_told(coin: CoinView) -> str:
+def format_coin_line(coin: CoinView) -> str:
     """Format a coin's fields and holdings as one line."""
     fields = [
         f"{name} {format_field_value(value)}"
         for name, value in get_displayed_fields(coin).items()
         if name != "serial"
     ]
-    return ", ".join([*fields, f"holds {units_told(coin.holds) or 'nothing'}"])
+    return ", ".join([*fields, f"holds {format_units_line(coin.holds) or 'nothing'}"])
 
 
-def flow_rows(gets: Gets) -> list[Sequence[Cell]]:
+def make_flow_rows(gets: Gets) -> list[Sequence[Cell]]:
     """What a sender receives and pays, with a row for each token."""
     tokens = get_display_denominations(gets)
     return [
-        ("gets" if n > 0 else "pays", amount(abs(n), tokens.of(token))) for token, n in gets.items()
+        ("gets" if n > 0 else "pays", format_amount(abs(n), tokens.of(token)))
+        for token, n in gets.items()
     ]
 
 

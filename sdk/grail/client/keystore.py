@@ -19,7 +19,7 @@ from typing import Any, Final
 
 import anyio
 
-from grail.calls.sync_calls import SyncWrapper, blocking
+from grail.calls.sync_calls import SyncWrapper, make_blocking
 from grail.crypto.schnorr import KeyPair
 from grail.display import Cell, Renderable
 from grail.errors import DecodeError, InvalidInput, QuorumNotReached, WrongArguments
@@ -44,7 +44,7 @@ from grail.quorum.asking import Operators
 from grail.quorum.keystore import DecryptionRequest, fetch_newest_entry, store_entry
 from grail.storage.store import Store
 from grail.types import XOnlyKey
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 
 FILE: Final = "kept.json"
 """File with the name and the id of each value (entry) that the user has stored."""
@@ -260,8 +260,8 @@ class AsyncKeystore:
 class Keystore(SyncWrapper[AsyncKeystore]):
     """Secrets that the operators store for their users."""
 
-    put = blocking(AsyncKeystore.put, 'net.keystore.put("deploy key", b"...")')
-    get = blocking(AsyncKeystore.get, 'net.keystore.get("deploy key")')
+    put = make_blocking(AsyncKeystore.put, 'net.keystore.put("deploy key", b"...")')
+    get = make_blocking(AsyncKeystore.get, 'net.keystore.get("deploy key")')
 
 
 class _NameIndex:
@@ -297,7 +297,7 @@ class _NameIndex:
 def _check_name_and_value(name: str, value: bytes) -> None:
     if not isinstance(name, str) or not 0 < len(name) <= MAX_NAME or not name.isprintable():
         raise InvalidInput(
-            f"keystore: the name {as_given(name, 60)} is invalid",
+            f"keystore: the name {format_input(name, 60)} is invalid",
             hint=f"use 1 to {MAX_NAME} printable characters",
         )
     if not isinstance(value, bytes):

@@ -13,7 +13,7 @@ from grail.commands.app_arguments import WithNegatives
 from grail.commands.class_file import redirect_prints_to_stderr
 from grail.commands.map_arguments import parse_arguments_with_notes
 from grail.commands.shared_options import Network, format_epilog, open_app, open_network
-from grail.commands.terminal import READ_EXITS, Json, emit
+from grail.commands.terminal import READ_EXITS, Json, print_json_or_text
 from grail.display import text_table
 from grail.errors import InvalidInput
 
@@ -44,7 +44,7 @@ def list_apps(*, network: Network = None, as_json: Json = False) -> None:
     entries = [
         {"app": app.name, "contract": str(app.contract), "actions": app.actions} for app in apps
     ]
-    emit({"apps": entries}, as_json=as_json, text=lambda: str(apps))
+    print_json_or_text({"apps": entries}, as_json=as_json, text=lambda: str(apps))
 
 
 @app_commands.command(
@@ -62,15 +62,15 @@ def call_view_method(
 
     Prints only the result, and numbers without separators, so that a script can use it.
     """
-    from grail.client.maps.views import plain
+    from grail.client.maps.views import convert_for_json
 
     with open_network(network) as net, redirect_prints_to_stderr():
         app = open_app(net, which)
         method = _find_view_method(app, name)
         values, keywords = parse_arguments_with_notes(net, app, method, arguments or ())
         result = net.portal.call(app.inner.ask, name, values, keywords)
-    text = repr(result) if isinstance(result, tuple) else str(plain(result))
-    emit({"result": plain(result)}, as_json=as_json, text=text)
+    text = repr(result) if isinstance(result, tuple) else str(convert_for_json(result))
+    print_json_or_text({"result": convert_for_json(result)}, as_json=as_json, text=text)
 
 
 def _find_view_method(app: DeployedApp, name: str) -> Method:
@@ -113,7 +113,7 @@ def list_history(
         if calls
         else "no calls"
     )
-    emit({"history": rows}, as_json=as_json, text=text)
+    print_json_or_text({"history": rows}, as_json=as_json, text=text)
 
 
 @app_commands.command("events", epilog=format_epilog("app events JAR Gave --json", READ_EXITS))
@@ -157,15 +157,15 @@ def list_events(
         entries = entries[-limit:]
         rows = rows[-limit:]
     text = text_table(("height", "txid", "event"), rows) if rows else "no events"
-    emit({"events": entries}, as_json=as_json, text=text)
+    print_json_or_text({"events": entries}, as_json=as_json, text=text)
 
 
 def _fetch_history(
     app: DeployedApp, limit: int | None, since: int | None, confirmations: int
 ) -> AppHistory:
     # Not `app.history()`, which an app's own method of that name would replace.
-    from grail.client.chain.history_reader import history
+    from grail.client.chain.history_reader import read_app_history
 
     return app.portal.call(
-        partial(history, app.inner, limit, since=since, confirmations=confirmations)
+        partial(read_app_history, app.inner, limit, since=since, confirmations=confirmations)
     )

@@ -11,7 +11,7 @@ import typer
 
 from grail.commands.input_files import prefix_errors_with_path, read_file
 from grail.commands.shared_options import Network, format_epilog, open_network, print_result
-from grail.commands.terminal import LOCAL_EXITS, READ_EXITS, Json, emit
+from grail.commands.terminal import LOCAL_EXITS, READ_EXITS, Json, print_json_or_text
 from grail.errors import InvalidInput
 from grail.storage.output_files import check_distinct_files, write_files_atomically
 from grail.user_input.pasted_text import joined
@@ -117,7 +117,7 @@ def verify(
     attestation = attested(document, trusted_root, allow_debug=allow_debug)
     if builds:
         Policy(trusted_root, builds).check(attestation.pcrs)
-    emit(attestation.as_dict(), as_json=as_json, text=lambda: str(attestation))
+    print_json_or_text(attestation.as_dict(), as_json=as_json, text=lambda: str(attestation))
 
 
 @verbs.command(epilog=format_epilog("attest measure dist/grail-enclave.eif", LOCAL_EXITS))
@@ -134,7 +134,9 @@ def measure(
     from grail.protocol.attestation.builds import read_build
 
     pcrs = {f"PCR{index}": pcr.hex() for index, pcr in sorted(read_build(file).pcrs.items())}
-    emit(pcrs, as_json=as_json, text="\n".join(f"{name:6}{pcr}" for name, pcr in pcrs.items()))
+    print_json_or_text(
+        pcrs, as_json=as_json, text="\n".join(f"{name:6}{pcr}" for name, pcr in pcrs.items())
+    )
 
 
 def _decode_attestation_file(raw: bytes) -> bytes:

@@ -14,7 +14,7 @@ from grail.commands.shared_options import (
     open_network,
     print_result,
 )
-from grail.commands.terminal import READ_EXITS, Json, emit, print_note
+from grail.commands.terminal import READ_EXITS, Json, print_json_or_text, print_note
 from grail.errors import GrailError, InvalidInput
 
 if TYPE_CHECKING:
@@ -64,7 +64,9 @@ def _print_all_balances(net: Connection, *, as_json: bool) -> None:
     if not balances:
         print_note("no wallets yet; create one: grail address --wallet alice")
     if balances or as_json:
-        emit([entry.as_dict() for entry in balances], as_json=as_json, text=lambda: str(balances))
+        print_json_or_text(
+            [entry.as_dict() for entry in balances], as_json=as_json, text=lambda: str(balances)
+        )
     if not as_json:
         for entry in balances:
             _note_money_elsewhere(net.existing(entry.name))
@@ -80,7 +82,7 @@ def _print_balance(net: Connection, owner: str, token: str | None, *, as_json: b
     else:
         units = holdings[token]
         value = {"wallet": owner, "token": token, "units": units, "decimals": net.decimals(token)}
-        emit(value, as_json=as_json, text=net.format_units(units, token))
+        print_json_or_text(value, as_json=as_json, text=net.format_units(units, token))
     if wallet is not None and not as_json:
         _note_money_elsewhere(wallet)
 
@@ -104,7 +106,7 @@ def coins(*, wallet: WalletName, network: Network = None, as_json: Json = False)
     with open_network(network) as net:
         unspent = net.existing(wallet).coins()
         entries = [_serialize_coin(net, coin) for coin in unspent]
-        emit({"coins": entries}, as_json=as_json, text=lambda: str(unspent))
+        print_json_or_text({"coins": entries}, as_json=as_json, text=lambda: str(unspent))
 
 
 def _serialize_coin(net: Connection, coin: Coin) -> dict[str, Any]:

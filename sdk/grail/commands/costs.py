@@ -16,7 +16,7 @@ from grail.commands.app import verbs as app
 from grail.commands.class_file import load_app_class, redirect_prints_to_stderr
 from grail.commands.input_files import prefix_errors_with_path, read_file
 from grail.commands.shared_options import format_epilog, print_result
-from grail.commands.terminal import LOCAL_EXITS, Json, emit
+from grail.commands.terminal import LOCAL_EXITS, Json, print_json_or_text
 from grail.errors import InvalidInput
 from grail.storage.output_files import write_files_atomically
 from grail.storage.relative_paths import format_relative_path
@@ -76,7 +76,7 @@ def costs(
         write_files_atomically(
             {file: saved_costs.format_updated_file(saved, report, key, class_spec)}
         )
-        emit(report.as_dict(), as_json=as_json, text=f"{report}\n\nsaved in {file}")
+        print_json_or_text(report.as_dict(), as_json=as_json, text=f"{report}\n\nsaved in {file}")
     elif check:
         changes = saved_costs.describe_cost_changes(saved, report, key, tolerance)
         lines = [f"{file}: all costs are within {tolerance:g} %"]
@@ -96,7 +96,7 @@ def costs(
             lines = [f"{file} differs by more than {tolerance:g} %:", *(f"  {c}" for c in changes)]
             lines.append("if this is intended, run the command with --save, and commit the file")
         text = "\n".join([str(report), "", *lines])
-        emit({**report.as_dict(), "changes": changes}, as_json=as_json, text=text)
+        print_json_or_text({**report.as_dict(), "changes": changes}, as_json=as_json, text=text)
         if changes:
             raise typer.Exit(1)
     else:

@@ -11,7 +11,7 @@ import typer
 from typer.core import TyperGroup
 
 from grail.commands.shared_options import format_epilog
-from grail.commands.terminal import LOCAL_EXITS, Json, emit
+from grail.commands.terminal import LOCAL_EXITS, Json, print_json_or_text
 from grail.errors import InvalidInput
 
 PACKAGE = Path(__file__).parents[1]
@@ -61,7 +61,7 @@ def docs(context: typer.Context, page: Page = None, *, as_json: Json = False) ->
     if page is None:
         result["pages"] = pages
         text += f"\nfolder: {root / 'docs'}\nto print a page, run: grail docs PAGE"
-    emit(result, as_json=as_json, text=text)
+    print_json_or_text(result, as_json=as_json, text=text)
 
 
 def format_help_pages(command: Any, parent: typer.Context | None = None) -> str:

@@ -9,7 +9,7 @@ import typer
 
 from grail.calls.interrupts import wait_for_interrupt
 from grail.commands.shared_options import Network, format_epilog, open_network
-from grail.commands.terminal import READ_EXITS, Json, emit
+from grail.commands.terminal import READ_EXITS, Json, print_json_or_text
 
 verbs = typer.Typer()
 
@@ -36,5 +36,5 @@ def esplora(
     with open_network(network) as net, contextlib.suppress(KeyboardInterrupt):
         server = net.esplora(port=port)
         text = f"{server.url}\n{TOKEN_WARNING}\nCtrl-C stops it"
-        emit({"url": server.url, "port": server.port}, as_json=as_json, text=text)
+        print_json_or_text({"url": server.url, "port": server.port}, as_json=as_json, text=text)
         wait_for_interrupt()

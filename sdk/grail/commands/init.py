@@ -14,7 +14,7 @@ from grail.commands import existing_project
 from grail.commands.existing_project import EXTRA_REQUIREMENTS, REQUIREMENTS, WORKFLOW
 from grail.commands.install_source import InstallSource, read_install_source
 from grail.commands.shared_options import format_epilog
-from grail.commands.terminal import LOCAL_EXITS, Json, emit
+from grail.commands.terminal import LOCAL_EXITS, Json, print_json_or_text
 from grail.errors import InvalidInput
 from grail.storage.this_system import system
 
@@ -91,7 +91,7 @@ def init(name: Target, *, app: AppName = None, as_json: Json = False) -> None:
         "warning": warning,
         "notes": notes,
     }
-    emit(result, as_json=as_json, text="\n".join(lines))
+    print_json_or_text(result, as_json=as_json, text="\n".join(lines))
 
 
 def _choose_app_name(folder: Path, name: str | None) -> str:

@@ -18,7 +18,7 @@ from grail.commands.terminal import (
     LOCAL_EXITS,
     READ_EXITS,
     Json,
-    emit,
+    print_json_or_text,
     print_note,
 )
 
@@ -51,11 +51,11 @@ Name = Annotated[
 
 
 def _compile_ceremony_apps(classes: Sequence[str] | None) -> Sequence[CompiledApp]:
-    from grail.apps.shipped import network_apps
+    from grail.apps.shipped import compile_network_apps
     from grail.client.chain.keys.verifying import compile_ceremony_apps
 
     if not classes:
-        return network_apps()
+        return compile_network_apps()
     with redirect_prints_to_stderr():
         return compile_ceremony_apps([*map(_load_ceremony_class, classes)])
 
@@ -100,7 +100,7 @@ def new(folder: Folder, *, ptau: Ptau, classes: Classes = None, as_json: Json = 
         f"Each party in turn runs: {_format_keys_command('contribute', folder, classes)} --name "
         "NAME"
     )
-    emit(report.as_dict(), as_json=as_json, text=f"{report}\n{next_step}")
+    print_json_or_text(report.as_dict(), as_json=as_json, text=f"{report}\n{next_step}")
 
 
 @verbs.command(epilog=format_epilog("keys contribute keys --name ann", READ_EXITS))
@@ -121,7 +121,9 @@ def contribute(
         f"Your hash: {own_hash}\nPublish it, and pass the folder on. "
         f"At the end, run: {_format_keys_command('verify', folder, classes)}"
     )
-    emit({**report.as_dict(), "hash": own_hash}, as_json=as_json, text=f"{report}\n\n{next_step}")
+    print_json_or_text(
+        {**report.as_dict(), "hash": own_hash}, as_json=as_json, text=f"{report}\n\n{next_step}"
+    )
 
 
 @verbs.command(epilog=format_epilog("keys verify keys", LOCAL_EXITS))

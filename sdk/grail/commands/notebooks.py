@@ -13,7 +13,7 @@ import typer
 from grail.commands.docs import find_manual_root
 from grail.commands.init import write_files
 from grail.commands.shared_options import format_epilog
-from grail.commands.terminal import LOCAL_EXITS, Json, emit
+from grail.commands.terminal import LOCAL_EXITS, Json, print_json_or_text
 
 if TYPE_CHECKING:
     from importlib.resources.abc import Traversable
@@ -52,7 +52,7 @@ def notebooks(folder: Folder = Path("notebooks"), *, as_json: Json = False) -> N
         f"next: {install}jupyter lab {folder / paths[0]}"
     )
     result = {"folder": str(folder), "files": paths, "gallery": list(gallery)}
-    emit(result, as_json=as_json, text=text)
+    print_json_or_text(result, as_json=as_json, text=text)
 
 
 def _replace_link(link: re.Match[str]) -> str:

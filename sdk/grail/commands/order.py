@@ -27,10 +27,10 @@ from grail.commands.shared_options import (
     open_network,
     print_result,
 )
-from grail.commands.terminal import READ_EXITS, Json, emit
+from grail.commands.terminal import READ_EXITS, Json, print_json_or_text
 from grail.commands.wallet import FeeLimit
 from grail.types import OutPoint
-from grail.user_input.pasted_text import outpoint
+from grail.user_input.pasted_text import read_pasted_outpoint
 from grail.user_input.quantities import MAX, keep_unit
 
 if TYPE_CHECKING:
@@ -109,7 +109,7 @@ def place(
         status = desk.status(receipt)
     order_id = status.order.handle if status.order else OutPoint(receipt.txid, 0)
     result = {**receipt.as_dict(), "id": str(order_id), "state": status.state}
-    emit(result, as_json=as_json, text=f"{receipt}\n\n{status}")
+    print_json_or_text(result, as_json=as_json, text=f"{receipt}\n\n{status}")
 
 
 @verbs.command("list", epilog=format_epilog("order list POOL --wallet bob --all", READ_EXITS))
@@ -129,7 +129,7 @@ def list_orders(
         desk = grail.OrderDesk(net, pool)
         orders = desk.history(wallet) if with_finished else desk.orders(wallet)
     text = "\n\n".join(map(str, orders)) or str(orders)
-    emit([order.as_dict() for order in orders], as_json=as_json, text=text)
+    print_json_or_text([order.as_dict() for order in orders], as_json=as_json, text=text)
 
 
 @verbs.command(epilog=format_epilog("order cancel POOL TXID:0 --wallet bob"))
@@ -145,7 +145,7 @@ def cancel(
     as_json: Json = False,
 ) -> None:
     """Cancel an order, and get its tokens and tip back. No keeper is needed."""
-    order_id = str(outpoint(order))
+    order_id = str(read_pasted_outpoint(order))
     with open_network(network) as net:
         user = net.existing(wallet)
         request = grail.OrderDesk(net, pool).cancel(order_id)
@@ -205,7 +205,9 @@ def remember(
 
 
 def _print_desk(desk: grail.OrderDesk, *, as_json: bool) -> None:
-    emit({"app": desk.app.name, "contract": str(desk.contract)}, as_json=as_json, text=str(desk))
+    print_json_or_text(
+        {"app": desk.app.name, "contract": str(desk.contract)}, as_json=as_json, text=str(desk)
+    )
 
 
 @verbs.command(epilog=format_epilog("order keep POOL --wallet dora"))

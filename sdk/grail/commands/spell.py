@@ -14,11 +14,11 @@ import typer
 
 from grail.commands.input_files import read_file
 from grail.commands.shared_options import Network, format_epilog, open_network, print_result
-from grail.commands.terminal import READ_EXITS, Json, emit
+from grail.commands.terminal import READ_EXITS, Json, print_json_or_text
 from grail.errors import InvalidInput, SpellIncorrect
 from grail.user_input.pasted_text import is_txid
 from grail.user_input.saved_files import decode_json_file, saved_hex
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.user_input.text_files import decode_text
 
 if TYPE_CHECKING:
@@ -85,7 +85,9 @@ def show_spell(
         for tx in txs
     ]
     values = [view.as_dict() for view in views]
-    emit(values if is_list else values[0], as_json=as_json, text="\n\n".join(map(str, views)))
+    print_json_or_text(
+        values if is_list else values[0], as_json=as_json, text="\n\n".join(map(str, views))
+    )
 
 
 @verbs.command(epilog=format_epilog("spell verify transaction.hex --height 948000", READ_EXITS))
@@ -111,7 +113,9 @@ def verify(
     values, texts = zip(
         *(_verify_charms_spell(tx, file, height, keys) for tx in spells or txs), strict=True
     )
-    emit(list(values) if is_list else values[0], as_json=as_json, text="\n".join(texts))
+    print_json_or_text(
+        list(values) if is_list else values[0], as_json=as_json, text="\n".join(texts)
+    )
 
 
 def _verify_charms_spell(
@@ -173,7 +177,9 @@ def _decode_tx_hex(item: object) -> bytes:
     if isinstance(item, dict) and "tx" in item:
         item = item["tx"]
     if not isinstance(item, str):
-        raise InvalidInput(f'got {as_given(item)}, expected {{"bitcoin": HEX}} or a list of these')
+        raise InvalidInput(
+            f'got {format_input(item)}, expected {{"bitcoin": HEX}} or a list of these'
+        )
     return saved_hex(item.encode(errors="replace"))
 
 

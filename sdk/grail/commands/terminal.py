@@ -65,7 +65,7 @@ def get_exit_code(error: GrailError) -> int:
     return next((code for kind, code in EXIT_CODES if isinstance(error, kind)), 1)
 
 
-def emit(value: Any, *, as_json: bool, text: Callable[[], str] | str) -> None:
+def print_json_or_text(value: Any, *, as_json: bool, text: Callable[[], str] | str) -> None:
     """Print a result: `value` as JSON, or `text`.
 
     Raises `Unavailable` if the output cannot be written, for example because the disk is full. The

@@ -16,7 +16,7 @@ from grail.commands.amounts import read_token_amount, report_bare_numbers, split
 from grail.commands.console import split_words
 from grail.commands.map_arguments import parse_arguments_with_notes
 from grail.commands.shared_options import open_app
-from grail.display import amount
+from grail.display import format_amount
 from grail.display.amounts import get_denominations
 from grail.errors import InvalidInput
 from grail.user_input.quantities import keep_unit
@@ -66,7 +66,7 @@ def _resolve_step_reference(
     gets = get_referenced_step(reference, previews).gets
     token = get_denominations(gets).of(reference["token"])
     if token.decimals and reference["plus"]:
-        report_bare_numbers([f"{value} adds units: {amount(int(reference['plus']), token)}"])
+        report_bare_numbers([f"{value} adds units: {format_amount(int(reference['plus']), token)}"])
     return resolve_reference(reference, previews)
 
 

@@ -12,7 +12,7 @@ import typer
 
 from grail.commands.input_files import prefix_errors_with_path, read_file
 from grail.commands.shared_options import format_epilog
-from grail.commands.terminal import LOCAL_EXITS, Json, emit
+from grail.commands.terminal import LOCAL_EXITS, Json, print_json_or_text
 from grail.errors import GrailError, InvalidInput, ProofInvalid
 from grail.storage.output_files import check_distinct_files, write_files_atomically
 
@@ -67,7 +67,7 @@ def verify(key: Key, proof: Proof, public: Public, *, as_json: Json = False) -> 
         prefix_errors_with_path(public, InvalidInput),
     ):
         groth16.verify(vk, publics, points)
-    emit(
+    print_json_or_text(
         {"valid": True, "publics": [str(value) for value in publics]},
         as_json=as_json,
         text=f"the proof is valid for {_format_input_count(len(publics))}",
@@ -102,7 +102,7 @@ def prove(
     write_files_atomically(
         {out: snarkjs.proof_json(result.proof), public: snarkjs.public_json(result.publics)}
     )
-    emit(
+    print_json_or_text(
         {
             "proof": str(out),
             "public": str(public),
@@ -135,7 +135,7 @@ def check(r1cs: R1csFile, wtns: WtnsFile, *, as_json: Json = False) -> None:
             values={"constraint": failed_constraint},
             hint="compute the witness again with the program that was generated with this circuit",
         )
-    emit(
+    print_json_or_text(
         {"satisfied": True, "constraints": info.constraints},
         as_json=as_json,
         text=f"{info.constraints:,} of {info.constraints:,} constraints hold",
@@ -153,7 +153,7 @@ def write_key(zkey: ZkeyFile, out: KeyOut, *, as_json: Json = False) -> None:
     check_distinct_files([zkey], [out])
     key = _load_proving_key(zkey)
     write_files_atomically({out: snarkjs.verification_key_json(key.vk)})
-    emit(
+    print_json_or_text(
         {"key": str(out), "publics": key.publics},
         as_json=as_json,
         text=f"verifying key for {_format_input_count(key.publics)} in {out}",
@@ -178,7 +178,7 @@ def show_file(
     """
     description = _read_and_parse_file(file, MAX_FILE, _describe_zk_file)
     lines = [f"{name:16} {value}" for name, value in description.items()]
-    emit(description, as_json=as_json, text="\n".join(lines))
+    print_json_or_text(description, as_json=as_json, text="\n".join(lines))
 
 
 def _parse_verifying_key(raw: bytes) -> bytes:

@@ -10,7 +10,7 @@ from typing import Any
 from grail.comparison import cells
 from grail.comparison.price_table import describe_column
 from grail.errors import InvalidInput
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.user_input.tables.table import Table, split_words
 
 MAX_TICK = 887_272
@@ -40,7 +40,7 @@ def convert_pool_column(
         return column, ""
     parsed = cells.parse_numbers(column, decimal_mark)
     numbers = [number for number in parsed if number is not None]
-    name = as_given(describe_column(table, index), 42)
+    name = format_input(describe_column(table, index), 42)
     to_price: Callable[[float], float]
     if not numbers:
         return column, ""
@@ -85,7 +85,7 @@ def _has_ticks(table: Table, index: int, numbers: Sequence[float]) -> bool:
             f'column={table.format_choices([index])}, decimal_mark=",")'
         )
     raise InvalidInput(
-        f"the column {as_given(name, 42)} {problem}",
+        f"the column {format_input(name, 42)} {problem}",
         hint=f'{hint}. If it has prices, name it "price"',
     ).with_code("ambiguous_column")
 

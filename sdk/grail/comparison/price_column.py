@@ -8,7 +8,7 @@ from grail.comparison import cells
 from grail.comparison.price_order import is_ordering_column
 from grail.comparison.price_table import PRICE_NAMES, find_price_keyword
 from grail.errors import InvalidInput
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.user_input.tables.table import Table, split_words
 
 _PRICE_QUALIFIERS = {"close", "closing", "price", "last", "adj", "adjusted"}
@@ -37,7 +37,7 @@ def find_price_column(table: Table, selector: object) -> int:
         return best[0] if len(best) == 1 else table.find_column(selector, "column")
     numeric = _list_number_columns(table)
     if not numeric:
-        first_row = as_given(list(table.rows[0]))
+        first_row = format_input(list(table.rows[0]))
         raise InvalidInput(
             f"no column has prices; {table.locate(0)} is {first_row}",
             hint="pass a column of numbers, such as 1234.5",
@@ -53,7 +53,7 @@ def find_price_column(table: Table, selector: object) -> int:
     for index in usual:
         # The header of yfinance has the word Price above the dates.
         if not any(map(cells.is_time, cells.sample_column(table, index))):
-            problem = f"the column {as_given(table.names[index], 42)} has no numbers"
+            problem = f"the column {format_input(table.names[index], 42)} has no numbers"
             raise _make_choice_error(table, problem, numeric)
     if len(numeric) > 1 or _names_other_numbers(table.names[numeric[0]]):
         numeric.sort(key=lambda index: _names_other_numbers(table.names[index]))

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from grail.comparison import cells
 from grail.comparison.price_table import TIME_NAME
 from grail.errors import InvalidInput
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.user_input.tables.table import Table, is_row_numbering, split_words
 
 DIRECTIONS = {"oldest first": 1, "newest first": -1}
@@ -250,7 +250,7 @@ def _sort_by_time_cells(
     if is_year_unclear or any(other != rows for other in other_orders):
         part = "year" if is_year_unclear else "month"
         raise InvalidInput(
-            f"{table.locate(0)}: in {as_given(time_cells[0], 40)}, the day or the {part} could "
+            f"{table.locate(0)}: in {format_input(time_cells[0], 40)}, the day or the {part} could "
             "come first",
             hint=f"write the dates as 2024-01-31, or write {_ORDER_HINT}",
         )
@@ -273,7 +273,7 @@ def _are_trades(table: Table, ties: Sequence[Sequence[int]], prices: Sequence[fl
 
 def _make_date_error(table: Table, time_cells: Sequence[Any]) -> InvalidInput:
     problems = (
-        f"{table.locate(row)}: got {as_given(cell, 40)}, expected a date"
+        f"{table.locate(row)}: got {format_input(cell, 40)}, expected a date"
         for row, cell in enumerate(time_cells)
         if not cells.parse_time_candidates([cell])
     )

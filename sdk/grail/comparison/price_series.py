@@ -9,13 +9,13 @@ from decimal import Decimal
 from fractions import Fraction
 from typing import Any, overload
 
-from grail.display import Cell, Html, Table, pandas
+from grail.display import Cell, Html, Table, import_pandas
 from grail.display.key_figures import disambiguate_figure
 from grail.display.small_chart import render_small_history
 from grail.errors import InvalidInput
 from grail.markup import NumberText
 from grail.markup.long_tables import select_ends
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 
 MAX_CHART_POINTS = 200
 """A chart has about this many points, so that a saved notebook stays small."""
@@ -55,7 +55,7 @@ class PriceSeries(Table, Sequence[float]):
         """
         if not isinstance(unit, str) or "per" not in unit.split()[1:-1]:
             raise InvalidInput(
-                f"with_unit: got {as_given(unit)}, expected a unit of the form TOKEN per TOKEN",
+                f"with_unit: got {format_input(unit)}, expected a unit of the form TOKEN per TOKEN",
                 hint='write with_unit("USD per ETH") if the numbers are the price of one ETH',
             )
         return [f"{_to_decimal(price):f} {unit.strip()}" for price in self.path]
@@ -63,7 +63,7 @@ class PriceSeries(Table, Sequence[float]):
     def to_frame(self) -> Any:
         """A DataFrame with the column `price`, and `time` if the times are known."""
         times = {"time": self.times} if self.times else {}
-        return pandas().DataFrame(times | {"price": self.path})
+        return import_pandas().DataFrame(times | {"price": self.path})
 
     def _title(self) -> str:
         title = self.about or f"{len(self):,} {'price' if len(self) == 1 else 'prices'}"

@@ -10,11 +10,11 @@ from typing import Any
 from grail.comparison import plots
 from grail.comparison.estimates import Estimate, estimate_mean
 from grail.comparison.results import MEASURES, Columns, format_rejection_lines, scale_measures
-from grail.display import Cell, Html, Table, pandas
+from grail.display import Cell, Html, Table, import_pandas
 from grail.display.amounts import NO_DECIMALS, Denominations, PriceScale
 from grail.errors import InvalidInput, Unavailable
-from grail.user_input.name_checks import nearest
-from grail.user_input.short_repr import as_given
+from grail.user_input.name_checks import suggest_nearest_name
+from grail.user_input.short_repr import format_input
 
 _SHARES = {"fees": "fees", "IL": "impermanent loss", "result": "result", "LVR": "LVR"}
 
@@ -64,15 +64,15 @@ class Comparisons(Table):
         for name, choices in ((exchange, [*self.measured]), (measure, [*MEASURES])):
             if name not in choices:
                 raise InvalidInput(
-                    f"got {as_given(name)}, expected one of: {', '.join(choices)}",
-                    hint=nearest(str(name), choices),
+                    f"got {format_input(name)}, expected one of: {', '.join(choices)}",
+                    hint=suggest_nearest_name(str(name), choices),
                 )
         values = (run[measure][index] for run in self.measured[exchange])
         return [math.nan if value is None else value for value in values]
 
     def to_frame(self, *, whole_tokens: bool = False) -> Any:
         """A DataFrame with the last step of each exchange and run, in units or `whole_tokens`."""
-        pd = pandas()
+        pd = import_pandas()
         frames = []
         for name, runs in self.measured.items():
             last = {key: self._collect_run_values(name, key) for key in MEASURES}

@@ -22,12 +22,12 @@ from grail.protocol.charms.app import identity_of
 from grail.storage import network_file
 from grail.storage.class_list import GENERATION_FILE, Progress
 from grail.storage.network_file import NetworkFile
-from grail.storage.private_files import read_private, state_root, write_private
+from grail.storage.private_files import get_state_root, read_private, write_private
 from grail.storage.store import FAUCET, WALLETS, DiskStore
 from grail.wallet import class_names
 from grail.wallet.account import Account
 from grail.wallet.class_names import ClassNames, hash_wallet_claim
-from grail.wallet.payee import wallet_names
+from grail.wallet.payee import list_wallet_names
 
 CLASSES_FOLDER = "joined"
 """The folder in the state folder that has a folder for each class."""
@@ -76,7 +76,7 @@ class Classmates:
         session = self._session
         store = session.store
         chain = session.network.chain
-        files = [FAUCET, *(f"{WALLETS}/{name}.json" for name in wallet_names(store))]
+        files = [FAUCET, *(f"{WALLETS}/{name}.json" for name in list_wallet_names(store))]
         wallets = [path for path in files if path not in self._sent][:MAX_NAMES_PER_REQUEST]
         tokens = [
             named_token
@@ -167,7 +167,7 @@ def send_attempt(exercise: str, *, solved: bool, hints: int) -> None:
 
     Errors are ignored: the next check sends all results again.
     """
-    last_class_file = state_root() / CLASSES_FOLDER / LAST_CLASS_FILE
+    last_class_file = get_state_root() / CLASSES_FOLDER / LAST_CLASS_FILE
     with contextlib.suppress(GrailError, OSError, ValueError, msgspec.DecodeError):
         if time.time() - last_class_file.stat().st_mtime < LESSON_SECONDS:
             folder = last_class_file.with_name((read_private(last_class_file) or b"").decode())

@@ -17,10 +17,10 @@ from typing import Any, Final
 
 import anyio
 
-from grail.apps.shipped import shipped
+from grail.apps.shipped import compile_shipped_apps
 from grail.bitcoin.addresses import Roster
 from grail.display import Cell, Renderable
-from grail.display.progress import showing
+from grail.display.progress import open_progress_bar
 from grail.errors import DecodeError, FoundingInvalid, GrailError, InvalidInput, TooNew, Unavailable
 from grail.node.node import Node
 from grail.node.own_node import (
@@ -43,7 +43,7 @@ from grail.quorum.members import FALSE_INVITE_HINT, Member, survey_members
 from grail.quorum.transport import Host, HttpTransport
 from grail.storage import network_file
 from grail.storage.network_file import ELSEWHERE, NetworkFile
-from grail.storage.private_files import private_folder, read_private, write_private
+from grail.storage.private_files import ensure_private_folder, read_private, write_private
 from grail.storage.store import MemoryStore, Store
 
 CHARTER_FILE: Final = "charter.cbor"
@@ -241,7 +241,7 @@ async def open_chain_only_session(
     charter: Charter, node_url: str, cookie: Path, store: Store
 ) -> Session:
     """Return a session that has read the chain and knows no operators, even before the deploy."""
-    apps = shipped().with_bundles(charter.bundles)
+    apps = compile_shipped_apps().with_bundles(charter.bundles)
     file = _make_network_file(charter, Path("unsaved"), node_url, cookie)
     session = Session(file, charter.policy, Node(node_url, cookie), apps, store=store)
     try:
@@ -254,7 +254,7 @@ async def open_chain_only_session(
 
 async def open_session(file: NetworkFile, store: Store | None = None) -> Session:
     """Open a joined network. `store` has the wallets; by default they are in the file's folder."""
-    return await Session.open(file, shipped(), store=store)
+    return await Session.open(file, compile_shipped_apps(), store=store)
 
 
 def get_active_roster(session: Session) -> Roster:
@@ -314,7 +314,7 @@ def _choose_network_folder(charter: Charter, name: str | None) -> Path:
             )
         return existing_folder
     name = name or f"net-{charter.digest[:4].hex()}"
-    if name in RESERVED_NAMES or (network_file.networks_folder() / name).exists():
+    if name in RESERVED_NAMES or (network_file.get_networks_root() / name).exists():
         raise InvalidInput(
             f"the name {name} is in use by a devnet or a classroom", hint="choose another name"
         )
@@ -364,7 +364,10 @@ async def join_network(
         hint = "use 1 to 32 characters: a-z, 0-9, dash and underscore"
         raise InvalidInput(f"network's name: got {name[:40]!r}", hint=hint)
     source = invite if isinstance(invite, Charter) else parse_invite(invite)
-    with tempfile.TemporaryDirectory() as scratch, showing("join", 3, shown=show_progress) as step:
+    with (
+        tempfile.TemporaryDirectory() as scratch,
+        open_progress_bar("join", 3, shown=show_progress) as step,
+    ):
         login = move_login_to_file(node_url, cookie, Path(scratch) / LOGIN)
         step("charter")
         charter = source if isinstance(source, Charter) else await fetch_charter(source)
@@ -390,7 +393,9 @@ async def join_network(
     check_endorsed(charter, session.ledger.record.rosters[0], survey_result.endorsements)
     # The network's file comes last: a folder without it is no network.
     file = _make_network_file(
-        charter, private_folder(folder), *move_login_to_file(node_url, cookie, folder / LOGIN)
+        charter,
+        ensure_private_folder(folder),
+        *move_login_to_file(node_url, cookie, folder / LOGIN),
     )
     write_private(file.configuration, charter.policy.to_json().encode(), lasting=True)
     write_private(folder / CHARTER_FILE, charter.serialize(), lasting=True)

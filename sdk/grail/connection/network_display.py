@@ -15,7 +15,7 @@ from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.views.operators_view import record_operator_answers
 from grail.wallet.coins import Balance
-from grail.wallet.payee import scripts
+from grail.wallet.payee import map_scripts_to_names
 
 
 def render_network_card(session: Session, portal: Portal, about: str) -> list[Html]:
@@ -92,7 +92,7 @@ def _render_contracts(session: Session) -> Html:
 
 def _render_wallets(session: Session) -> Html:
     # `net.wallets()` would open them, which lets the faucet pay one that is still unfunded.
-    names = scripts(session.store, session.network.chain)
+    names = map_scripts_to_names(session.store, session.network.chain)
     scripts_by_name = {name: script for script, name in names.items()}
 
     def read_balance(name: str) -> dict[str, int]:

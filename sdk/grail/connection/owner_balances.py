@@ -8,7 +8,7 @@ from grail.client.holdings import Holdings
 from grail.connection.blocking_wallet import Wallet
 from grail.errors import WrongArguments
 from grail.payments.session import Session
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.wallet.coins import Balance
 from grail.wallet.named_values import label_owner
 from grail.wallet.seed_words import is_possible_mnemonic
@@ -24,7 +24,7 @@ def list_owners(arguments: Iterable[object]) -> list[Wallet | str]:
         for owner in group:
             if not isinstance(owner, Wallet | str):
                 may_be_secret = is_possible_mnemonic(owner)
-                shown = type(owner).__name__ if may_be_secret else as_given(owner, 40)
+                shown = type(owner).__name__ if may_be_secret else format_input(owner, 40)
                 raise WrongArguments(
                     f"wallet name: got {shown}",
                     hint="write net.balances(alice, bob). For a token, use wallet.balance(token); "

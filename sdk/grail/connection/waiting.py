@@ -5,7 +5,7 @@ from __future__ import annotations
 import anyio
 
 from grail.bitcoin.network import REGTEST
-from grail.display.progress import showing
+from grail.display.progress import open_progress_bar
 from grail.errors import Unavailable
 from grail.payments.session import Session
 from grail.types import Txid
@@ -39,7 +39,7 @@ async def wait_for_confirmations(
         )
     deadline = anyio.current_time() + timeout
     reported_depth = 0
-    with showing("confirmations", confirmations, shown=show_progress and is_slow) as step:
+    with open_progress_bar("confirmations", confirmations, shown=show_progress and is_slow) as step:
         while True:
             status = await session.fate(txid)
             status.check()

@@ -10,7 +10,7 @@ from grail.contract.circuits.keys.key_file import DEVNET_SETUP
 from grail.contract.circuits.zkapp import ZkApp
 from grail.contract.pooled_app import PooledApp
 from grail.errors import InvalidInput
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 
 
 def compile_app(
@@ -24,7 +24,7 @@ def compile_app(
     """
     if not (isinstance(app, type) and issubclass(app, ZkApp | PooledApp)):
         raise InvalidInput(
-            f"got {as_given(app, 60)}, expected a class of an app",
+            f"got {format_input(app, 60)}, expected a class of an app",
             hint="pass a subclass of grail.PooledApp or of grail.ZkApp",
         )
     if issubclass(app, ZkApp):

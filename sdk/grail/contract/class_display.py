@@ -19,10 +19,10 @@ from typing import Annotated, Any, get_args, get_origin
 from grail.contract.app_class.utxo_classes import (
     KEPT,
     MainUtxo,
-    actions_of,
+    get_actions,
+    get_view_methods,
     is_static,
     is_undeployed,
-    view_methods_of,
 )
 from grail.contract.datatypes.declarations.class_signature import iter_field_parameters
 from grail.contract.datatypes.declarations.type_hints import resolve_type_hints
@@ -150,11 +150,11 @@ def _iter_card_parts(app: MainUtxo | type[MainUtxo]) -> Iterator[Html]:
     rows = [_render_field(field, given.get(field.name)) for field in fields.values()]
     yield card.section("Fields", card.pairs(rows), count=len(rows), is_open=True)
 
-    actions = [_describe_method(*item, skipped=2) for item in actions_of(app_class).items()]
+    actions = [_describe_method(*item, skipped=2) for item in get_actions(app_class).items()]
     yield render_methods("Actions", actions)
     views = [
         _describe_method(name, method, skipped=0 if is_static(app_class, name) else 1)
-        for name, method in view_methods_of(app_class).items()
+        for name, method in get_view_methods(app_class).items()
     ]
     yield render_methods("View methods", views)
     yield _render_deploy(app_class)

@@ -29,11 +29,11 @@ def load_or_compile(app: type[PooledApp]) -> tuple[Bundle, bytes]:
     with suppress(DecodeError, SpellIncorrect, TypeError, ValueError):
         bundle, packed = codec.decode(cache.load(name) or b"", max_bytes=compression.MAX_PACKED)
         return Bundle.parse(bundle), packed
-    from grail.contract.pipeline.pooled_compiler import describe, packed_description
+    from grail.contract.pipeline.pooled_compiler import describe, pack_description
 
     description = describe(app, progress=False)
     bundle = description.compiled.bundle
-    packed = packed_description(description)
+    packed = pack_description(description)
     if not has_compiler_changed():
         cache.store(name, codec.encode([bundle.serialize(), packed]))
     return bundle, packed

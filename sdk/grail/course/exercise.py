@@ -174,7 +174,7 @@ class Exercise:
 
 def _format_student_error(error: BaseException) -> str:
     """An error in one line, with the line of the student's code that caused it."""
-    location = notebook.place_of(error) if notebook.shell() is not None else ""
+    location = notebook.place_of(error) if notebook.get_ipython_shell() is not None else ""
     frames = traceback.extract_tb(error.__traceback__)
     student_frames = [frame for frame in frames if not frame.filename.startswith(PACKAGE_FOLDER)]
     code = f" at `{student_frames[-1].line}`" if student_frames and student_frames[-1].line else ""

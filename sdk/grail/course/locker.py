@@ -10,7 +10,7 @@ from functools import lru_cache, partial
 from grail.course.exercise import Exercise, Tried
 from grail.display import Cell, Renderable
 from grail.errors import InvalidInput, ProofInvalid, Unsatisfied
-from grail.user_input.quantities import whole
+from grail.user_input.quantities import read_integer
 from grail.zk import groth16
 from grail.zk.circuit import Circuit, Field
 from grail.zk.r1cs import MODULUS, witness_file
@@ -60,7 +60,7 @@ class Locker(Renderable):
     """
 
     def __init__(self, door: int, forgotten: int = 0) -> None:
-        self.door = whole(door, "")
+        self.door = read_integer(door, "")
         self.forgotten = forgotten
 
     def _title(self) -> str:
@@ -81,7 +81,7 @@ class Locker(Renderable):
     def prove(self, x: int, a: int, b: int) -> OpeningProof:
         """Make a proof that keeps the numbers secret. Raises `InvalidInput` for wrong numbers."""
         r1cs, keys = _build_circuit_and_keys(self.forgotten)
-        witness = [1, *(whole(value, "") % MODULUS for value in (self.door, x, a, b))]
+        witness = [1, *(read_integer(value, "") % MODULUS for value in (self.door, x, a, b))]
         try:
             return OpeningProof(groth16.prove_witness(keys.pk, r1cs, witness_file(witness)).proof)
         except Unsatisfied as exc:
@@ -102,7 +102,9 @@ class Locker(Renderable):
 
 def _opened(locker: Locker, x: int, a: int, b: int) -> Iterator[Tried]:
     """Check each constraint with the student's numbers, and then make a real proof."""
-    values = {name: whole(n, "numbers") for name, n in zip(SECRET_NAMES, (x, a, b), strict=True)}
+    values = {
+        name: read_integer(n, "numbers") for name, n in zip(SECRET_NAMES, (x, a, b), strict=True)
+    }
     all_hold = True
     for number, line in locker.lines.items():
         left_side, _, right_side = line.partition(" == ")

@@ -25,7 +25,7 @@ from grail.display import Cell, Renderable, Table, notebook
 from grail.errors import InvalidInput, Unavailable
 from grail.markup import Html, tag
 from grail.storage.this_system import system
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 
 RESULTS_FILE = "course-results.json"
 
@@ -51,7 +51,7 @@ def record_attempt(name: str, *, solved: bool, hints: int) -> None:
     try:
         results = _read_results_file(path)[1]
         if not results and browser.is_lost_on_reload(path):
-            notebook.note(
+            notebook.show_note(
                 "this page cannot store your results, because it has no HTTPS or its window is "
                 'private: run course.hand_in("your name") before you close or reload it'
             )
@@ -64,7 +64,7 @@ def record_attempt(name: str, *, solved: bool, hints: int) -> None:
         }
         _write_file_atomically(path, json.dumps(results, indent=1))
     except (OSError, ValueError) as error:
-        notebook.note(f"your result was not saved in {RESULTS_FILE}: {error}")
+        notebook.show_note(f"your result was not saved in {RESULTS_FILE}: {error}")
     send_attempt(name, solved=solved, hints=hints)
 
 
@@ -143,12 +143,13 @@ def hand_in(name: str) -> HandedIn:
     visible_name = student.replace("\u200c", "").replace("\u200d", "")
     if not visible_name or len(student) > MAX_NAME_LENGTH or not visible_name.isprintable():
         raise InvalidInput(
-            f"name: got {as_given(name)}, expected a string of 1 to {MAX_NAME_LENGTH} characters",
+            f"name: got {format_input(name)}, "
+            f"expected a string of 1 to {MAX_NAME_LENGTH} characters",
             hint='write course.hand_in("Ann Lee")',
         )
     if student.lower() == "your name":
         raise InvalidInput(
-            f"name: got {as_given(name)}, expected your own name instead",
+            f"name: got {format_input(name)}, expected your own name instead",
             hint='write course.hand_in("Ann Lee")',
         )
     words = "".join(char if category(char)[0] in "LMN" else " " for char in visible_name).split()

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 import grail
 from grail.course.exercise import Exercise, Tried, describe_return_value, normalize_answer
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.views.signature_shares import ORDER, shortened
 
 
@@ -30,7 +30,7 @@ def _joined(join: Callable[[Sequence[int], int], object]) -> Iterator[Tried]:
 def _format_scalar(number: object) -> str:
     """The number as the table of the lesson shows it."""
     if type(number) is not int or number < 1 << 64:
-        return as_given(number, 40)
+        return format_input(number, 40)
     return shortened(number) + (", which is not below order" if number >= ORDER else "")
 
 

@@ -9,7 +9,7 @@ import grail
 from grail.course.exercise import Exercise, Tried
 from grail.errors import InvalidInput
 from grail.thefts.attempt import HALF, NO_PROOF, Theft
-from grail.user_input.name_checks import nearest
+from grail.user_input.name_checks import suggest_nearest_name
 from grail_devnet.local.connection import LocalConnection
 
 RULES = ("ProofMissing", "ProofInvalid", "RowPayee", "RowShort", "TurnstileBroken")
@@ -61,7 +61,7 @@ def _validate_rule_names(answer: Collection[str]) -> list[str]:
         if name not in RULES:
             raise InvalidInput(
                 f"{name!r} is not a rule of this lesson",
-                hint=nearest(str(name), RULES) or f"choose from {', '.join(RULES)}",
+                hint=suggest_nearest_name(str(name), RULES) or f"choose from {', '.join(RULES)}",
             )
     return sorted(set(names))
 

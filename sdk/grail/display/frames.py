@@ -19,7 +19,7 @@ PANEL = (8, 1.7)
 """The width and the height of a column's plot, in inches."""
 
 
-def pandas() -> Any:
+def import_pandas() -> Any:
     """Import pandas. Raises `Unavailable` if it is not installed."""
     return import_optional("pandas", "a DataFrame")
 
@@ -45,10 +45,12 @@ def columns_to_frame(columns: Columns, *, labels: Collection[str] = ()) -> Any:
     series = {
         name: _make_series(values, exact=name not in labels) for name, values in columns.items()
     }
-    return pandas().DataFrame(series, copy=False)
+    return import_pandas().DataFrame(series, copy=False)
 
 
-def frame(head: Sequence[str], rows: Sequence[Sequence[Any]], extra: Columns | None = None) -> Any:
+def make_frame(
+    head: Sequence[str], rows: Sequence[Sequence[Any]], extra: Columns | None = None
+) -> Any:
     """Convert rows to a DataFrame, as `columns_to_frame` does. Two columns may have one name.
 
     The columns in `extra` are appended.
@@ -58,7 +60,7 @@ def frame(head: Sequence[str], rows: Sequence[Sequence[Any]], extra: Columns | N
     )
     data_frame.columns = list(head)
     if extra:
-        return pandas().concat([data_frame, columns_to_frame(extra)], axis="columns")
+        return import_pandas().concat([data_frame, columns_to_frame(extra)], axis="columns")
     return data_frame
 
 
@@ -74,7 +76,7 @@ def rows_to_columns(rows: Sequence[Mapping[str, Any]], missing: Any = None) -> d
 
 
 def _make_series(values: Any, *, exact: bool) -> Any:
-    pd = pandas()
+    pd = import_pandas()
     from grail.display.big_integers import make_bigint_array
 
     if isinstance(values, array):

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from fractions import Fraction
 from typing import NamedTuple
 
-from grail.display.amounts import Denomination, amount
+from grail.display.amounts import Denomination, format_amount
 from grail.markup import Html, card, join, tag
 
 HASH = re.compile(r"[0-9a-f]{64}")
@@ -129,5 +129,5 @@ class Unit:
         """Round an amount for a key figure."""
         number = Fraction(units, self.denomination.scale)
         rounded = format_decimal_figure(number) if self.decimals else format_figure(number)
-        exact = amount(units, abbreviate_token(self.denomination))
+        exact = format_amount(units, abbreviate_token(self.denomination))
         return Figure(label, rounded, self.label, exact)

@@ -14,7 +14,7 @@ from fractions import Fraction
 from itertools import accumulate, pairwise
 from typing import Any, NamedTuple
 
-from grail.display import Cell, Table, frame
+from grail.display import Cell, Table, make_frame
 from grail.display.chart import format_tick
 from grail.display.key_figures import format_figure
 from grail.markup import Html, card, tag
@@ -101,7 +101,7 @@ class LiquidityChart(Table):
 
     def to_frame(self) -> Any:
         """Each band's `low` and `high` price, and its `liquidity` in the pool's own measure."""
-        return frame(Band._fields, self.bands)
+        return make_frame(Band._fields, self.bands)
 
     def render_svg(self) -> Html:
         """Render the chart. It stretches to any width, and its text keeps its size."""

@@ -9,7 +9,7 @@ from contextlib import ExitStack, closing, contextmanager, nullcontext
 from functools import cache
 from typing import Any
 
-from grail.display.notebook import shell
+from grail.display.notebook import get_ipython_shell
 
 DELAY = 0.4
 """Seconds before a progress bar appears, so that short calls show none."""
@@ -27,7 +27,7 @@ def ignore_step(_: str) -> None:
 
 def _is_in_notebook() -> bool:
     # A script that runs notebooks imports ipykernel too, but has no shell.
-    return "ipykernel" in sys.modules and shell() is not None
+    return "ipykernel" in sys.modules and get_ipython_shell() is not None
 
 
 def is_interactive() -> bool:
@@ -110,7 +110,7 @@ class CellLine:
 
 
 @contextmanager
-def showing(what: str, steps: int, *, shown: bool) -> Iterator[Showing]:
+def open_progress_bar(what: str, steps: int, *, shown: bool) -> Iterator[Showing]:
     """Show a progress bar during the `with` block."""
     bar = Showing(what, steps, shown=shown)
     try:

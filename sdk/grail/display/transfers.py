@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain, pairwise
 
-from grail.display import Html, amount, tag
+from grail.display import Html, format_amount, tag
 from grail.display.amounts import Denominations
 
 SATS = ""
@@ -145,9 +145,9 @@ def draw_transfers(
         share = 0 if transfer.minor else transfer.units / largest[transfer.token]
         number = [tag("i", str(hops[transfer]), class_="hop"), " "] if transfer in hops else []
         text = (
-            amount(transfer.units)
+            format_amount(transfer.units)
             if transfer.token == SATS
-            else amount(transfer.units, denominations.of(transfer.token))
+            else format_amount(transfer.units, denominations.of(transfer.token))
         )
         note = [" ", tag("span", transfer.note)] if transfer.note else []
         direction, sign = ("there", "→") if transfer.giver == left_party else ("back", "←")

@@ -25,7 +25,7 @@ from grail.bitcoin.tx import Tx
 from grail.contract.app_class.utxo_classes import SATS, Sats
 from grail.draft.assembled import Assembled, Context, Spend
 from grail.draft.draft import CARRIER, Draft, Purse
-from grail.draft.fee_limit import at_rate
+from grail.draft.fee_limit import build_at_rate
 from grail.errors import DecodeError, InvalidInput, SpellIncorrect
 from grail.protocol.charms.app import App, Contract, script_fe
 from grail.protocol.charms.public_inputs import Row, read_inputs
@@ -280,4 +280,4 @@ def draft_take_back(
             draft.pay(funding.keep_at, coin.sats - fee)
         return draft.assemble()
 
-    return build_with_fee(0) if coin.charms else at_rate(build_with_fee, funding.rate)
+    return build_with_fee(0) if coin.charms else build_at_rate(build_with_fee, funding.rate)

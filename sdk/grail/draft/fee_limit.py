@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from grail.display import amount
+from grail.display import format_amount
 from grail.draft.assembled import Assembled
 from grail.errors import InvalidInput
 
@@ -44,9 +44,10 @@ class FeeLimit:
             share = self.paid // SHARE if self.paid else USUAL_RATE * vsize
             max_fee = max(SMALL_FEE, share)
         if fee > max_fee:
-            purpose = f" to pay {amount(self.paid)}" if self.paid else ""
+            purpose = f" to pay {format_amount(self.paid)}" if self.paid else ""
             raise _make_allowable_error(
-                f"the fee is {amount(fee)}{purpose} ({fee / vsize:.0f} sat/vB), expected at most "
+                f"the fee is {format_amount(fee)}{purpose} ({fee / vsize:.0f} sat/vB), "
+                "expected at most "
                 f"{max_fee:,}",
                 fee,
             )
@@ -67,10 +68,13 @@ def check_worth(what: str, sats: int, fee: int, most: int | None) -> None:
     """
     if fee >= sats:
         raise InvalidInput(
-            f"{what} of {amount(sats)} would cost {amount(fee)}", hint=_LOWER_RATE_HINT
+            f"{what} of {format_amount(sats)} would cost {format_amount(fee)}",
+            hint=_LOWER_RATE_HINT,
         )
     if most is None and 2 * fee > sats:
-        raise _make_allowable_error(f"{what} of {amount(sats)} would cost {amount(fee)}", fee)
+        raise _make_allowable_error(
+            f"{what} of {format_amount(sats)} would cost {format_amount(fee)}", fee
+        )
 
 
 def _make_allowable_error(message: str, fee: int) -> InvalidInput:
@@ -93,7 +97,7 @@ ANY_USUAL = FeeLimit()
 """The default limit, for transactions that pay no sats."""
 
 
-def at_rate(build: Callable[[int], Assembled], rate: int, below: int = 0) -> Assembled:
+def build_at_rate(build: Callable[[int], Assembled], rate: int, below: int = 0) -> Assembled:
     """Build a transaction with the smallest fee that pays `rate` sat/vB, plus `below` sats.
 
     `build` gets a fee, and deducts it from an output. This can change the size of the transaction,

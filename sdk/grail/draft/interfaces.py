@@ -36,7 +36,7 @@ from grail.protocol.charms.fact_list import EXTERNAL_ARGS
 from grail.protocol.charms.spell import MAX_CONTRACTS
 from grail.types import OutPoint
 from grail.wallet.coins import Coin
-from grail.zk.location import place, unsatisfied
+from grail.zk.location import format_location, make_unsatisfied_error
 from grail.zk.r1cs import MODULUS
 
 
@@ -146,7 +146,7 @@ def _open_child(app: Any, request: Child) -> Any:
 def _reject_call(app: Any, outcome: Outcome, request: Invoke, message: str) -> NoReturn:
     path = outcome.way
     claim = path.claim_at(request.first)
-    error = unsatisfied(escaped(message), claim.file, claim.line, {})
+    error = make_unsatisfied_error(escaped(message), claim.file, claim.line, {})
     error.ending = path.action.partition(".")[0], path.answers, claim.first
     raise path.add_call_stack(error, request.first, partial(reword_adapter_rule, app))
 
@@ -252,7 +252,11 @@ class DraftAppResolver:
             if exc.stated[:1] == (swaps.OTHER_TOKENS,):
                 exc.hint = swaps.OTHER_TOKENS_HINT
             claim = path.claim_at(request.first)
-            location = f"at {place(claim.file, claim.line)}" if claim.file else f"as {request.what}"
+            location = (
+                f"at {format_location(claim.file, claim.line)}"
+                if claim.file
+                else f"as {request.what}"
+            )
             exc.args = (f"{exc.args[0]}; called {escaped(location)}", *exc.args[1:])
             reword = partial(reword_adapter_rule, app)
             raise path.add_call_stack(exc, request.first, reword) from None

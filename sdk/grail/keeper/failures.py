@@ -72,7 +72,7 @@ class Failure(Renderable):
 
 def locate_error(error: Exception) -> str:
     """Return the last line of the user's own code in a traceback, or an empty string."""
-    if notebook.shell() is not None and (cell := notebook.place_of(error)):
+    if notebook.get_ipython_shell() is not None and (cell := notebook.place_of(error)):
         return cell
     app_frames = {step.tb_frame for step in get_app_traceback_entries(error)}
     lines = [

@@ -16,7 +16,7 @@ from grail.display import notebook
 from grail.errors import InvalidInput, Reorganised, WrongArguments
 from grail.keeper.backend import Backend, Feed
 from grail.keeper.progress import Cursor
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 
 BLOCKS_PER_DAY = 144
 """Blocks that a handler reads again after a deep reorganisation, and its longest back-off."""
@@ -129,7 +129,7 @@ def check_name_clash(new: Handler, replaced: Sequence[Handler]) -> None:
     old_codes = [inspect.unwrap(old.function).__code__ for old in replaced]
     if code in old_codes:  # the same cell has run again
         return
-    if notebook.shell() is None and _are_in_one_file(code, old_codes[0]):
+    if notebook.get_ipython_shell() is None and _are_in_one_file(code, old_codes[0]):
         raise InvalidInput(
             f"two handlers are named {new.name}, in lines {old_codes[0].co_firstlineno} and "
             f"{code.co_firstlineno}: the second would stop the first",
@@ -157,7 +157,9 @@ def check_handler_signature(function: Any, *arguments: str) -> None:
     )
     hint = f"write it as `def handler({', '.join(arguments)}):`, without async or yield"
     if not callable(function) or any(test(function) for test in laziness_tests):
-        raise WrongArguments(f"got {as_given(function, 60)}, expected a plain function", hint=hint)
+        raise WrongArguments(
+            f"got {format_input(function, 60)}, expected a plain function", hint=hint
+        )
     try:
         inspect.signature(function).bind(*arguments[:1], **dict.fromkeys(arguments[1:]))
     except TypeError as exc:

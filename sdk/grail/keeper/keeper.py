@@ -13,7 +13,7 @@ from typing import Any, Literal, Self
 
 from grail.calls import block_hooks
 from grail.calls.sync_calls import StaysHere
-from grail.display import Cell, Html, Listed, Renderable, inside, notebook
+from grail.display import Cell, Html, Listed, Renderable, notebook, render_without_styles
 from grail.display.encoding import escape_for_stdout
 from grail.errors import ChainFull, GrailError, InsufficientFunds, InvalidInput, escaped
 from grail.keeper.backend import Backend, LineCallback, make_wallet_in_use_error
@@ -27,8 +27,8 @@ from grail.keeper.handlers import (
     get_function_name,
 )
 from grail.payments.operation import require_idempotency_keys
-from grail.user_input.quantities import limit, whole
-from grail.user_input.short_repr import as_given
+from grail.user_input.quantities import read_integer, read_optional_limit
+from grail.user_input.short_repr import format_input
 
 HandlerOutcome = Literal["done", "failed", "outage", "chain full"]
 
@@ -63,10 +63,10 @@ class Keeper(StaysHere, Renderable):
         self._in_round = threading.Lock()
         self._instance = secrets.token_hex(8)
         if (earlier_hook := backend.hooks.get(wallet.script)) is not None:
-            if notebook.shell() is None:
+            if notebook.get_ipython_shell() is None:
                 raise make_wallet_in_use_error(wallet.name)
             earlier_hook.stop()
-            notebook.note(f"the earlier keeper of {wallet.name} has stopped")
+            notebook.show_note(f"the earlier keeper of {wallet.name} has stopped")
         with ExitStack() as stack:
             stack.enter_context(backend.lock())
             backend.progress.load()
@@ -116,8 +116,8 @@ class Keeper(StaysHere, Renderable):
             def reward(event, once):
                 erin.pay(1_000, event.sender, once=once)
         """
-        confirmations = whole(confirmations, "blocks")
-        since = limit(since, "blocks")
+        confirmations = read_integer(confirmations, "blocks")
+        since = read_optional_limit(since, "blocks")
         if confirmations < 1:
             raise InvalidInput(
                 f"confirmations: got {confirmations}, expected at least 1",
@@ -126,7 +126,7 @@ class Keeper(StaysHere, Renderable):
         for text in (event, event if name is None else name):
             if not isinstance(text, str) or not text:
                 hint = 'write it as keeper.on_event(bell, "Rang", name="reward")'
-                raise InvalidInput(f"got {as_given(text, 60)}, expected a name", hint=hint)
+                raise InvalidInput(f"got {format_input(text, 60)}, expected a name", hint=hint)
         feed = self._backend.open_feed(app, event)
 
         def register_handler(function: F) -> F:
@@ -478,7 +478,10 @@ class Keeper(StaysHere, Renderable):
         return "\n\n".join([super().__str__(), *map(str, self._tabulate_newest_errors())])
 
     def _render_parts(self) -> list[Html]:
-        return [*super()._render_parts(), *map(inside, self._tabulate_newest_errors())]
+        return [
+            *super()._render_parts(),
+            *map(render_without_styles, self._tabulate_newest_errors()),
+        ]
 
 
 def _format_handler_row(handler: Handler) -> Sequence[Cell]:

@@ -40,11 +40,11 @@ from grail.payments.outbox import KEEPER_OBSERVER, OutboxObserver
 from grail.payments.records import Outgoing
 from grail.payments.signing import OUTDATED
 from grail.storage import file_locks
-from grail.storage.private_files import unwritable
+from grail.storage.private_files import make_unwritable_error
 from grail.storage.store import WALLETS, DiskStore
 from grail.storage.this_system import system
 from grail.types import Txid
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.wallet.account import Account
 
 
@@ -170,8 +170,8 @@ class OnChain:
         try:
             handle = system.open_file(path, os.O_RDWR | os.O_CREAT)
         except OSError as exc:
-            raise unwritable(path, exc) from exc
-        with os.fdopen(handle, "rb", buffering=0) as file, file_locks.unlocking(handle):
+            raise make_unwritable_error(path, exc) from exc
+        with os.fdopen(handle, "rb", buffering=0) as file, file_locks.unlock_on_exit(handle):
             # A killed keeper cannot unlock, so its workers must not inherit the lock.
             system.close_in_children(file)
             try:
@@ -184,7 +184,7 @@ class OnChain:
         """See `Backend.open_feed`."""
         if not isinstance(app, DeployedApp):
             raise InvalidInput(
-                f"got {as_given(app, 60)}, expected an app of this network",
+                f"got {format_input(app, 60)}, expected an app of this network",
                 hint="pass the result of deploy() or net.app()",
             )
         journal = app.inner.description.journal

@@ -17,7 +17,7 @@ from grail.client.exchanges.market import Quotes
 from grail.client.orders.limits import quote_whole_order
 from grail.client.orders.reader import DeskReader
 from grail.client.orders.views import PlacedOrder
-from grail.display import amount
+from grail.display import format_amount
 from grail.errors import Incorrect, InsufficientFunds, InvalidInput, Refused, Unsatisfied
 from grail.keeper.failures import is_outage
 from grail.keeper.keeper import Keeper
@@ -227,8 +227,9 @@ class DeskHandlers:
             reserve = int(self._highest_balance * DEFAULT_RESERVE)
         if balance - loss < reserve:
             raise InvalidInput(
-                f"an order costs {amount(loss)} more than its tip, "
-                f"which would leave {wallet.name} less than its reserve of {amount(reserve)}",
+                f"an order costs {format_amount(loss)} more than its tip, "
+                f"which would leave {wallet.name} less than its reserve of "
+                f"{format_amount(reserve)}",
                 hint="the order waits until others share the fee. To serve it now, send the keeper "
                 "sats, or lower the reserve: desk.serve(keeper, reserve=...)",
             )

@@ -128,7 +128,7 @@ def is_enum_member(value: object) -> TypeGuard[Enum]:
     return isinstance(value, Enum) and bool(type(value).__members__)
 
 
-def text_of(cell: Cell | Enum) -> str:
+def format_cell_text(cell: Cell | Enum) -> str:
     """The text of a cell. Integers have thousands separators, and None is empty."""
     if cell is None:
         return ""
@@ -144,14 +144,14 @@ def is_numeric(rows: Sequence[Sequence[Cell]], column: int) -> bool:
     return all(isinstance(row[column], int | NumberText) or row[column] is None for row in rows)
 
 
-def html_table(
+def render_html_table(
     head: Sequence[str], rows: Sequence[Sequence[Cell]], gap: str = "", **attributes: str
 ) -> Html:
     """Format a table as HTML. If the rows are a long table's ends, `gap` stands between them."""
     numeric_columns = [bool(rows) and is_numeric(rows, i) for i in range(len(head))]
 
     def render_row(tag_name: str, cells: Sequence[Cell]) -> Html:
-        texts = map(text_of, cells)
+        texts = map(format_cell_text, cells)
         return tag(
             "tr",
             *(_render_cell(tag_name, *cell) for cell in zip(texts, numeric_columns, strict=True)),

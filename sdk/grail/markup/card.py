@@ -9,7 +9,16 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 
-from grail.markup import Cell, Html, NumberHtml, html_table, join, page, tag, text_of
+from grail.markup import (
+    Cell,
+    Html,
+    NumberHtml,
+    format_cell_text,
+    join,
+    page,
+    render_html_table,
+    tag,
+)
 
 MAX_TITLE_LENGTH = 40
 """A longer title is a sentence, and gets a smaller font."""
@@ -150,19 +159,24 @@ def pad(*content: str) -> Html:
 def pairs(rows: Iterable[Sequence[Cell]], gap: str = "") -> Html:
     """A table of names and values. A name that is plain text becomes a small label."""
     cells = [
-        (name if isinstance(name, Html) else tag("small", text_of(name)), join(text_of(value)))
+        (
+            name if isinstance(name, Html) else tag("small", format_cell_text(name)),
+            join(format_cell_text(value)),
+        )
         for name, value in rows
     ]
-    return html_table(("", ""), cells, gap, class_="pairs") if cells else Html("")
+    return render_html_table(("", ""), cells, gap, class_="pairs") if cells else Html("")
 
 
 def table(head: Sequence[str], rows: Sequence[Sequence[Cell]], gap: str = "") -> Html:
     """A table without its empty columns. `gap` stands between the ends of a long table."""
-    used = [index for index in range(len(head)) if any(text_of(row[index]) for row in rows)]
+    used = [
+        index for index in range(len(head)) if any(format_cell_text(row[index]) for row in rows)
+    ]
     if not used:
         return Html("")
     cells = [[row[index] for index in used] for row in rows]
-    return html_table([head[index] for index in used], cells, gap)
+    return render_html_table([head[index] for index in used], cells, gap)
 
 
 def prose(text: str) -> Html:

@@ -47,7 +47,7 @@ WORDINGS = (
 )
 
 
-def says(said: object, meaning: str) -> bool:
+def reports_error(said: object, meaning: str) -> bool:
     """Whether a message, or an error that quotes a message, reports the error `meaning`."""
     return any(w.text.search(str(said)) for w in WORDINGS if w.meaning == meaning)
 

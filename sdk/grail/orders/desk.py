@@ -20,7 +20,7 @@ from grail.connection.aio import Aio, construct_async
 from grail.connection.blocking_wallet import Wallet
 from grail.connection.connection import Connection
 from grail.contract.pooled_app import PooledApp
-from grail.display import Cell, Renderable, amount
+from grail.display import Cell, Renderable, format_amount
 from grail.errors import WrongArguments
 from grail.keeper.keeper import Keeper
 from grail.keeper.orders import DeskHandlers
@@ -28,7 +28,7 @@ from grail.protocol.charms.app import App, Contract
 from grail.simulation.calls.orders import SimulatedDeskReader, deploy_desk
 from grail.simulation.network import Simulation
 from grail.user_input.amount_parser import read_sats
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.wallet.names import Pool, Token
 
 
@@ -273,7 +273,7 @@ class OrderDesk(Renderable):
         for side in (0, 1):
             token = self._reader.get_direction(side).sold
             selling = [order for order in orders if order.direction.side == side]
-            total = amount(sum(order.amount_in for order in selling), token)
+            total = format_amount(sum(order.amount_in for order in selling), token)
             rows.append((token.name, len(selling), total, sum(o.is_expired for o in selling)))
         return rows
 
@@ -281,5 +281,5 @@ class OrderDesk(Renderable):
 def _check_type(value: object, types: type | tuple[type, ...], expected: str, example: str) -> None:
     if not isinstance(value, types):
         raise WrongArguments(
-            f"got {as_given(value, 60)}, expected {expected}", hint=f"write {example}"
+            f"got {format_input(value, 60)}, expected {expected}", hint=f"write {example}"
         )

@@ -9,12 +9,12 @@ from urllib.parse import quote
 from grail.client.chain.apps.deployed_list import format_app_name
 from grail.client.chain.find_app import find_app
 from grail.client.chain.orders.chosen_desks import find_served_exchange, map_desks_to_exchanges
-from grail.client.chain.rosters import books as fetch_backing
+from grail.client.chain.rosters import read_reserves as fetch_backing
 from grail.client.chain.stolen_funds import is_destroyed, sum_funds
 from grail.client.overview.units import ViewUnits
 from grail.client.results.app_table import format_app_id
-from grail.display import Html, html_table, tag
-from grail.display import inside as render_embedded
+from grail.display import Html, render_html_table, tag
+from grail.display import render_without_styles as render_embedded
 from grail.display.key_figures import abbreviate_id
 from grail.errors import GrailError
 from grail.markup import NumberText
@@ -38,8 +38,8 @@ from grail.protocol.charms.app import Contract, units
 from grail.views.views import pool_view
 from grail.wallet.coins import Coin
 from grail.web.error_texts import format_error_line
-from grail.web.site import PageRequest, PageResponse, facts, section
-from grail.web.site import whole as render_full_id
+from grail.web.site import PageRequest, PageResponse, render_definitions, render_section
+from grail.web.site import render_unabbreviated as render_full_id
 
 
 async def render_apps_page(request: PageRequest) -> PageResponse:
@@ -73,17 +73,19 @@ async def render_apps_page(request: PageRequest) -> PageResponse:
             if is_destroyed(session, contract):
                 about = "A theft has destroyed this app."
             cards.append(
-                render_card(title, facts(("Holds", holdings or "nothing")), description=about)
+                render_card(
+                    title, render_definitions(("Holds", holdings or "nothing")), description=about
+                )
             )
     advice = "" if is_visitor(session) else " Deploy one from Python, and it appears here."
     empty = tag("p", f"No apps yet.{advice}", class_="card empty")
-    table = html_table(("name", "issued"), token_rows)
+    table = render_html_table(("name", "issued"), token_rows)
     tokens = tag("div", table, data_in_btc=json.dumps(view_units.in_btc))
     return PageResponse(
         "Apps",
         [
             tag("div", *cards, id="apps", class_="cards") if cards else empty,
-            section("issued", tokens, title="Tokens"),
+            render_section("issued", tokens, title="Tokens"),
         ],
         subtitle="The apps, exchanges and tokens of this network.",
     )
@@ -134,12 +136,14 @@ async def render_app_page(request: PageRequest) -> PageResponse | str:
         notice = render_destroyed_app(session, contract, ViewUnits.for_network(session.labels))
         return await _render_simple_page(request, contract, [notice])
     if contract.vk == session.apps.first_pool.vk:
-        state = section("state", render_embedded(await pool_view(session, contract)))
+        state = render_section("state", render_embedded(await pool_view(session, contract)))
         return await _render_simple_page(request, contract, [state])
     try:
         app = await find_app(session, contract)
     except GrailError as exc:
-        problem = section("state", tag("p", format_error_line(exc, is_visitor=is_visitor(session))))
+        problem = render_section(
+            "state", tag("p", format_error_line(exc, is_visitor=is_visitor(session)))
+        )
         return await _render_simple_page(request, contract, [problem])
     if (exchange := await find_served_exchange(app)) is not None:
         return f"apps/{format_app_id(exchange)}"  # whose view has the desk's orders
@@ -153,22 +157,22 @@ async def _render_zkbtc_page(request: PageRequest) -> PageResponse:
     reserves = await fetch_backing(session)
     coins = _list_guarded_coins(session, session.zkbtc)
     sections = [
-        section("state", supply, render_embedded(reserves)),
+        render_section("state", supply, render_embedded(reserves)),
         render_coin_table(session, coins, "Guarded coins", "None.", in_sats),
     ]
     if losses := render_vault_losses(session, reserves):
         sections.insert(0, losses)
     if not is_visitor(session):
         thief = str(request.asked.get("wallet", ""))
-        sections.append(section("theft", render_zkbtc_theft_forms(session, thief)))
+        sections.append(render_section("theft", render_zkbtc_theft_forms(session, thief)))
     return await _render_simple_page(request, session.zkbtc, sections, in_sats)
 
 
 def _render_token_section(session: Session, contract: Contract) -> Html:
     intro = tag("p", "A token. To send some, open a wallet that holds it.")
-    token_id = facts(("id", render_full_id(contract.token)))
+    token_id = render_definitions(("id", render_full_id(contract.token)))
     details = tag("details", tag("summary", "Token id"), token_id)
-    return section("about", _render_supply(session, contract), intro, details)
+    return render_section("about", _render_supply(session, contract), intro, details)
 
 
 async def _render_simple_page(
@@ -181,7 +185,7 @@ async def _render_simple_page(
     session = request.session
     sections = [*first_sections]
     if holders := app_state.render_holders(session, contract):
-        sections.append(section("holders", holders, title="Holders"))
+        sections.append(render_section("holders", holders, title="Holders"))
     txs = iter_app_transactions(session, contract)
     view_units = view_units or ViewUnits.for_network(session.labels)
     sections.append(await render_tx_list(request, txs, "history", view_units))

@@ -12,7 +12,14 @@ from grail.errors import InvalidInput
 from grail.page.transaction_list import render_mark, render_tx_list
 from grail.payments.session import Session
 from grail.types import Txid
-from grail.web.site import PageRequest, PageResponse, facts, link, section, whole
+from grail.web.site import (
+    PageRequest,
+    PageResponse,
+    render_definitions,
+    render_section,
+    render_unabbreviated,
+    render_view_link,
+)
 
 MAX_BLOCKS = 7
 """Number of the newest blocks that are shown."""
@@ -102,18 +109,24 @@ async def render_block_page(request: PageRequest) -> PageResponse:
     block_hash, txids = session.ledger.block(height)
     [block_time] = (await _fetch_block_times(session, height, height)).values()
     is_first = height == session.ledger.first
-    neighbor_links = [] if is_first else [link("Previous block", "blocks", str(height - 1))]
-    neighbor_links += (
-        [link("Next block", "blocks", str(height + 1))] if height < session.ledger.height else []
+    neighbor_links = (
+        [] if is_first else [render_view_link("Previous block", "blocks", str(height - 1))]
     )
-    summary = facts(
-        ("hash", whole(block_hash)), ("mined", block_time), ("transactions", f"{len(txids):,}")
+    neighbor_links += (
+        [render_view_link("Next block", "blocks", str(height + 1))]
+        if height < session.ledger.height
+        else []
+    )
+    summary = render_definitions(
+        ("hash", render_unabbreviated(block_hash)),
+        ("mined", block_time),
+        ("transactions", f"{len(txids):,}"),
     )
     units = ViewUnits.for_network(session.labels)
     return PageResponse(
         f"Block {height:,}",
         [
-            section("about", summary, tag("nav", *neighbor_links, class_="pages")),
+            render_section("about", summary, tag("nav", *neighbor_links, class_="pages")),
             await render_tx_list(
                 request, _iter_block_transactions(session, txids), "transactions", units
             ),

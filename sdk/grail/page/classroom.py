@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from datetime import datetime
 
-from grail.display import Cell, Html, html_table, markup, tag
+from grail.display import Cell, Html, markup, render_html_table, tag
 from grail.errors import InvalidInput
 from grail.page.app_state import render_responsive_table
 from grail.page.forms import render_docstring
@@ -14,7 +14,7 @@ from grail.payments.session import Session
 from grail.storage import class_list
 from grail.storage.class_list import Progress, Student
 from grail.wallet.class_names import qualify_with_student
-from grail.web.site import PageRequest, PageResponse, section
+from grail.web.site import PageRequest, PageResponse, render_section
 
 NOT_SHARED = "This network has no classroom. Run `grail devnet share` to invite students."
 
@@ -23,7 +23,9 @@ async def render_class_page(request: PageRequest) -> PageResponse:
     """The students of a shared network."""
     session = request.session
     if not class_list.is_shared_with_class(session.store):
-        return PageResponse("Class", [section("students", tag("p", render_docstring(NOT_SHARED)))])
+        return PageResponse(
+            "Class", [render_section("students", tag("p", render_docstring(NOT_SHARED)))]
+        )
     await session.refresh()
     students = sorted(
         class_list.read_students(session.store).values(), key=lambda student: student.name
@@ -31,12 +33,12 @@ async def render_class_page(request: PageRequest) -> PageResponse:
     return PageResponse(
         "Class",
         [
-            section(
+            render_section(
                 "miners",
                 *_render_mining_switch(allowed=class_list.can_students_mine(session.store)),
             ),
-            section("results", _render_results_table(students), title="Results"),
-            section(
+            render_section("results", _render_results_table(students), title="Results"),
+            render_section(
                 "students",
                 _render_students_table(session, students),
                 title=f"Joined: {len(students)}",
@@ -85,7 +87,7 @@ def _render_results_table(students: list[Student]) -> Html:
                 _format_attempts(attempt for attempt in attempts if not attempt[1].solved),
             )
         )
-    return html_table(("exercise", "solved by", "not yet"), rows)
+    return render_html_table(("exercise", "solved by", "not yet"), rows)
 
 
 def _format_attempts(attempts: Iterable[tuple[str, Progress]]) -> str:

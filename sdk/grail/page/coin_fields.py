@@ -19,7 +19,7 @@ from grail.page.forms import render_labelled_field
 from grail.protocol.charms.app import script_fe
 from grail.protocol.charms.fact_list import Name
 from grail.wallet.named_values import label_owner
-from grail.wallet.payee import namesakes
+from grail.wallet.payee import group_wallets_by_script
 
 
 @dataclass(frozen=True)
@@ -41,7 +41,7 @@ class CoinChoices:
     ) -> CoinChoices:
         """Offer coins to the wallets of the app's session."""
         session = app.session
-        groups = namesakes(session.store, session.network.chain) if coins else {}
+        groups = group_wallets_by_script(session.store, session.network.chain) if coins else {}
         return cls(
             coins,
             {

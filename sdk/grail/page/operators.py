@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from urllib.parse import quote
 
-from grail.display import Html, html_table, inside, tag
+from grail.display import Html, render_html_table, render_without_styles, tag
 from grail.display.key_figures import render_figure
 from grail.page.api.network import get_operator_controls
 from grail.page.forms import render_form, render_form_output
@@ -14,7 +14,7 @@ from grail.views.replicas import ReplicaState, list_zones
 from grail.views.roster_picture import NetworkGraph
 from grail.views.roster_view import RosterView, said_of
 from grail.views.zones_picture import draw_zones
-from grail.web.site import PageRequest, PageResponse, section
+from grail.web.site import PageRequest, PageResponse, render_section
 
 OUTPUT_ID = "switched"
 
@@ -33,7 +33,7 @@ async def render_operators_page(request: PageRequest) -> PageResponse:
     table = _render_operator_table(view, roster, has_buttons=has_buttons)
     overview = tag("div", zones, table, id="overview")
     sections = [
-        section(
+        render_section(
             "roster",
             _render_figures(view),
             _render_quorum(view),
@@ -43,9 +43,13 @@ async def render_operators_page(request: PageRequest) -> PageResponse:
         render_request_log(request),
     ]
     if roster is not None:
-        details = tag("details", tag("summary", "Builds, zones and attestations"), inside(roster))
-        sections.append(section("details", details))
-        sections.append(section("links", NetworkGraph(roster).picture(), title="Links"))
+        details = tag(
+            "details",
+            tag("summary", "Builds, zones and attestations"),
+            render_without_styles(roster),
+        )
+        sections.append(render_section("details", details))
+        sections.append(render_section("links", NetworkGraph(roster).picture(), title="Links"))
     return PageResponse(
         "Operators", sections, subtitle="Who can sign, and what this machine asked them to sign."
     )
@@ -104,7 +108,7 @@ def _render_operator_table(
             row.append(_render_button(f"switch-{name}", "operators", name, command, label))
         rows.append(row)
     head = ("operator", "status", "action") if has_buttons else ("operator", "status")
-    return html_table(head, rows)
+    return render_html_table(head, rows)
 
 
 def _render_button(form_id: str, collection: str, name: str, command: str, label: str) -> Html:

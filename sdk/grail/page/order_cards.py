@@ -12,7 +12,7 @@ from grail.client.orders.views import PlacedOrder
 from grail.client.overview.exchange import ExchangeSummary, format_singular
 from grail.client.overview.units import ViewUnits
 from grail.client.results.app_table import format_app_id
-from grail.display import Html, amount, tag
+from grail.display import Html, format_amount, tag
 from grail.display.key_figures import Unit
 from grail.errors import InvalidInput
 from grail.markup import join
@@ -28,8 +28,8 @@ from grail.page.forms import (
 )
 from grail.page.swap_card import FLIP_BUTTON
 from grail.page.widgets import Tab
-from grail.wallet.payee import wallet_names
-from grail.web.site import link
+from grail.wallet.payee import list_wallet_names
+from grail.web.site import render_view_link
 
 LIFETIMES = MARKET_BLOCKS, LIMIT_BLOCKS, 4_320
 """The choices of blocks until an order expires: on Bitcoin, a day, a week and a month."""
@@ -94,7 +94,7 @@ class OrderCards:
 
     async def render_orders_tab(self, wallet: str) -> Tab:
         """Render a wallet's open orders, and its newest finished ones."""
-        has_wallet = wallet in wallet_names(self.desk.app.session.store)
+        has_wallet = wallet in list_wallet_names(self.desk.app.session.store)
         desk_orders = await read_desk_orders(self.desk.reader)
         orders = collect_orders(desk_orders, wallet, FINISHED_ORDERS) if has_wallet else []
         text = "No orders yet. Place one under Limit." if has_wallet else "No wallet is chosen yet."
@@ -124,7 +124,7 @@ class OrderCards:
             self.units.of(direction.sold.name).render_amount(order.amount_in),
             bought.render_amount(order.least),
             join(order.format_limit_price(), price_now if order.quote else ""),
-            join(link(state.capitalize(), "transactions", str(txid)), detail),
+            join(render_view_link(state.capitalize(), "transactions", str(txid)), detail),
             self._render_cancel(order),
         ]
 
@@ -150,7 +150,8 @@ class OrderCards:
             card="asked",
             sends_wallet=True,
             output="order-result",
-            accessible_name=f"Cancel the sale of {amount(order.amount_in, order.direction.sold)}",
+            accessible_name="Cancel the sale of "
+            f"{format_amount(order.amount_in, order.direction.sold)}",
         )
 
 

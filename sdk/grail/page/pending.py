@@ -15,9 +15,9 @@ from grail.page.forms import ResultDisplay, render_form, render_form_output, ren
 from grail.page.public.session import is_visitor
 from grail.payments.pending_calls import UNPAID_STATES, CallState, list_pending_calls
 from grail.payments.session import Session
-from grail.wallet.payee import namesakes
+from grail.wallet.payee import group_wallets_by_script
 from grail.web.error_texts import Reader, format_error_line
-from grail.web.site import section
+from grail.web.site import render_section
 
 OUTPUT_ID = "pending-result"
 
@@ -34,7 +34,7 @@ def render_pending_section(session: Session, *, in_btc: bool | None) -> Html:
     except GrailError as exc:  # a damaged file must not hide every view
         problem = format_error_line(exc, is_visitor=is_visitor(session))
         notice = f"Cannot load the pending calls: {problem}"
-        return section("pending", tag("p", notice, class_="bad"))
+        return render_section("pending", tag("p", notice, class_="bad"))
     # Every call runs for a moment. Listing it would move the page under the user's pointer.
     idle_calls = [call for call in calls if call.state is not CallState.RUNNING]
     rows = []
@@ -43,14 +43,14 @@ def render_pending_section(session: Session, *, in_btc: bool | None) -> Html:
             in_btc = ViewUnits.for_network(session.labels).in_btc
         reader = Reader(is_visitor=False, labels=session.labels, in_btc=in_btc)
         summaries = {str(call.txid): summarize_pending(session, call, reader) for call in calls}
-        for account, *_ in namesakes(session.store, session.network.chain).values():
+        for account, *_ in group_wallets_by_script(session.store, session.network.chain).values():
             for call in idle_calls:
                 if call.is_made_by(account.script):
                     pending = to_api_pending(session, account.script, call, calls, reader)
                     has_fee = bool(call.open_attempts)
                     rows.append(_render_call(account.name, pending, summaries, has_fee=has_fee))
     box = tag("div", tag("h2", "Pending calls"), tag("ul", *rows), class_="card") if rows else ""
-    return section("pending", box, render_form_output(id=OUTPUT_ID))
+    return render_section("pending", box, render_form_output(id=OUTPUT_ID))
 
 
 def _render_call(

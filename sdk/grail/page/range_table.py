@@ -12,7 +12,7 @@ from grail.page.app_state import MAX_ROWS, render_long_table
 from grail.page.names import render_owner_link
 from grail.page.widgets import Tab
 from grail.wallet.named_values import label_owner
-from grail.web.site import section
+from grail.web.site import render_section
 
 _COLUMNS = "Position", "Provider", "Range", "Status"
 
@@ -23,7 +23,7 @@ def add_range_table(tab: Tab, app: AsyncDeployedApp) -> Tab:
         rows, count = _list_rows(app)
     except GrailError:  # a wrong declaration must not hide the stored fields
         return tab
-    table = section("ranges", *render_long_table(_COLUMNS, rows, count))
+    table = render_section("ranges", *render_long_table(_COLUMNS, rows, count))
     stored = tag("details", tag("summary", "Stored fields"), tab.panel, class_="method")
     return tab._replace(panel=join(table, stored))
 

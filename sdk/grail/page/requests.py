@@ -6,7 +6,7 @@ import time
 from collections import defaultdict
 from collections.abc import Iterator
 
-from grail.display import Html, html_table, tag
+from grail.display import Html, render_html_table, tag
 from grail.errors import InvalidInput
 from grail.payments.flow import squares
 from grail.payments.request_log import (
@@ -19,7 +19,14 @@ from grail.payments.request_log import (
 )
 from grail.payments.session import Session
 from grail.thefts.gates import GatePath, find_gate_index
-from grail.web.site import PageRequest, PageResponse, facts, link, paged, section
+from grail.web.site import (
+    PageRequest,
+    PageResponse,
+    paged,
+    render_definitions,
+    render_section,
+    render_view_link,
+)
 
 REQUESTS_PER_PAGE = 20
 """Number of requests on a page."""
@@ -32,7 +39,7 @@ def render_request_log(request: PageRequest) -> Html:
     rows = [
         (
             _format_time(entry.at),
-            link(entry.what or "a request", "requests", name),
+            render_view_link(entry.what or "a request", "requests", name),
             _render_outcome(entry),
         )
         for name, entry in entries
@@ -40,13 +47,15 @@ def render_request_log(request: PageRequest) -> Html:
     ]
     title = "Requests from this machine"
     if not rows:
-        return section(
+        return render_section(
             "requests",
             tag("p", "None yet. A payment between wallets needs no operator."),
             title=title,
         )
     caption = tag("div", tag("h2", title), pages, class_="split caption")
-    return section("requests", caption, html_table(("time", "request", "outcome"), rows))
+    return render_section(
+        "requests", caption, render_html_table(("time", "request", "outcome"), rows)
+    )
 
 
 def _render_outcome(entry: LoggedRequest) -> str:
@@ -76,11 +85,11 @@ async def render_request_page(request: PageRequest) -> PageResponse:
             "this request is no longer stored", hint="choose one of the latest 200 requests"
         )
     tx_rows = (
-        [("transaction", link(entry.txid, "transactions", entry.txid, class_="code"))]
+        [("transaction", render_view_link(entry.txid, "transactions", entry.txid, class_="code"))]
         if entry.txid and (entry.theft == IT_WORKED or not entry.outcome)
         else []
     )
-    summary = facts(
+    summary = render_definitions(
         ("time", _format_time(entry.at)),
         ("outcome", _render_outcome(entry)),
         *tx_rows,
@@ -91,9 +100,9 @@ async def render_request_page(request: PageRequest) -> PageResponse:
     return PageResponse(
         f"{entry.what or 'Request'}{title_suffix}",
         [
-            section("about", summary),
+            render_section("about", summary),
             *_render_checks(entry),
-            section("answers", _render_operator_answers(session, entry), title="Operators"),
+            render_section("answers", _render_operator_answers(session, entry), title="Operators"),
         ],
     )
 
@@ -105,16 +114,16 @@ def _render_checks(entry: LoggedRequest) -> Iterator[Html]:
     path = GatePath.from_answer(next(rules, ""), entry.broken_rules, is_signed=has_worked)
     if entry.outcome and path.reached:
         label = "honest operators checked" if has_worked else "failed check"
-        explanation = facts(
+        explanation = render_definitions(
             ("not checked", path.skipped_text), (label, path.failed.asks if path.failed else "")
         )
-        yield section("checks", path.render(), explanation, title="Checks")
+        yield render_section("checks", path.render(), explanation, title="Checks")
 
 
 def render_signers_section(session: Session, txid: str) -> Iterator[Html]:
     """A section with the signers of a transaction, if its request is still stored."""
     if entry := session.request_log.about(txid):
-        yield section("answers", _render_operator_answers(session, entry), title="Operators")
+        yield render_section("answers", _render_operator_answers(session, entry), title="Operators")
 
 
 def _render_operator_answers(session: Session, entry: LoggedRequest) -> Html:
@@ -140,7 +149,8 @@ def _render_operator_answers(session: Session, entry: LoggedRequest) -> Html:
         entry.signatures
     ) < len(names)
     return Html(
-        html_table(("", "", ""), rows) + (legend if has_nonsigners and entry.signatures else "")
+        render_html_table(("", "", ""), rows)
+        + (legend if has_nonsigners and entry.signatures else "")
     )
 
 

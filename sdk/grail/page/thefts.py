@@ -10,7 +10,7 @@ from grail.client.chain.stolen_funds import describe_vault_loss, find_thefts, su
 from grail.client.overview.units import ViewUnits
 from grail.client.results.app_table import format_app_id
 from grail.client.results.reserves import Reserves
-from grail.display import Html, amount, tag
+from grail.display import Html, format_amount, tag
 from grail.errors import InvalidInput
 from grail.markup import join
 from grail.page.amounts import render_holdings
@@ -21,7 +21,7 @@ from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.thefts.app_drain import list_funded_coins
 from grail.thefts.attempt import HALF, NO_PROOF
-from grail.web.site import facts, section
+from grail.web.site import render_definitions, render_section
 
 
 def render_theft_form(app_id: str, thief: str) -> Html:
@@ -70,7 +70,7 @@ def _list_stealable_deposits(
     choices = []
     notes = []
     for owner, pending in list_local_deposits(session):
-        deposit = f"{amount(pending.sats)} of {owner}"
+        deposit = f"{format_amount(pending.sats)} of {owner}"
         if owner == thief:
             notes.append(
                 f"{deposit}: this is {thief}'s own. Choose another wallet under Acting as."
@@ -120,12 +120,12 @@ def render_destroyed_app(session: Session, contract: Contract, units: ViewUnits)
         "states as void, so no action can run any more."
     )
     stranded = sum_funds(list_funded_coins(session.ledger, contract), session.labels)
-    rows = facts(
+    rows = render_definitions(
         ("lost", render_holdings(units, theft.lost)),
         ("locked for ever", render_holdings(units, stranded)),
         ("destroyed by", render_tx_link(theft.txid)),
     )
-    return section("state", tag("p", notice, class_="alarm"), rows)
+    return render_section("state", tag("p", notice, class_="alarm"), rows)
 
 
 def render_app_losses(session: Session, contract: Contract, units: ViewUnits) -> str:
@@ -139,7 +139,11 @@ def render_app_losses(session: Session, contract: Contract, units: ViewUnits) ->
         )
     ]
     notice = "A theft worked: the operators signed a transaction against this app's rules."
-    return section("losses", tag("p", notice, class_="alarm"), facts(*rows)) if rows else ""
+    return (
+        render_section("losses", tag("p", notice, class_="alarm"), render_definitions(*rows))
+        if rows
+        else ""
+    )
 
 
 def render_vault_losses(session: Session, reserves: Reserves) -> Html | None:
@@ -147,7 +151,8 @@ def render_vault_losses(session: Session, reserves: Reserves) -> Html | None:
     notices = []
     if (shortfall := reserves.supply - reserves.vault) > 0:
         notices.append(
-            f"zkBTC is not fully backed: {amount(shortfall)} are missing from the vault. Not all "
+            f"zkBTC is not fully backed: {format_amount(shortfall)} are missing from the vault. "
+            "Not all "
             "holders can peg out."
         )
     rows = [
@@ -160,4 +165,6 @@ def render_vault_losses(session: Session, reserves: Reserves) -> Html | None:
         )
     if not notices:
         return None
-    return section("losses", tag("p", " ".join(notices), class_="alarm"), facts(*rows))
+    return render_section(
+        "losses", tag("p", " ".join(notices), class_="alarm"), render_definitions(*rows)
+    )

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from grail.display import inside
+from grail.display import render_without_styles
 from grail.page.transactions import render_tx_link
 from grail.types import Txid
-from grail.web.site import PageRequest, PageResponse, facts, section
+from grail.web.site import PageRequest, PageResponse, render_definitions, render_section
 
 
 async def render_trace_page(request: PageRequest) -> PageResponse:
@@ -14,5 +14,7 @@ async def render_trace_page(request: PageRequest) -> PageResponse:
 
     txid = Txid.from_hex(request.named["txid"])
     tx_trace = await build_trace(request.session, txid)
-    summary = section("about", facts(("transaction", render_tx_link(txid))))
-    return PageResponse("Trace", [summary, section("trace", inside(tx_trace))])
+    summary = render_section("about", render_definitions(("transaction", render_tx_link(txid))))
+    return PageResponse(
+        "Trace", [summary, render_section("trace", render_without_styles(tx_trace))]
+    )

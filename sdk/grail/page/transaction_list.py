@@ -12,10 +12,10 @@ from grail.client.overview.units import ViewUnits
 from grail.display import Html, tag
 from grail.page.call_names import name_transaction
 from grail.page.widgets import TxColumn, render_tx_row, render_tx_table
-from grail.payments.flow import QUORUM, Flow, flow_of
+from grail.payments.flow import QUORUM, Flow, build_flow
 from grail.payments.session import Session
 from grail.types import Txid
-from grail.web.site import PageRequest, link, paged, section
+from grail.web.site import PageRequest, paged, render_section, render_view_link
 
 ROWS_PER_PAGE = 12
 
@@ -41,13 +41,15 @@ async def render_tx_list(
         class_="split caption",
         data_in_btc=json.dumps(units.in_btc),
     )
-    return section(name, caption, render_tx_table(COLUMNS, rows))
+    return render_section(name, caption, render_tx_table(COLUMNS, rows))
 
 
 async def _render_row(session: Session, tx: Tx, flow: Flow | None, units: ViewUnits) -> Html:
     flow = flow.with_btc() if flow and units.in_btc else flow
     action, summary = describe_transaction(session, tx, flow)
-    action_link = link(await name_transaction(session, tx) or action, "transactions", str(tx.txid))
+    action_link = render_view_link(
+        await name_transaction(session, tx) or action, "transactions", str(tx.txid)
+    )
     doubt = ""
     if flow and flow.doubt:
         doubt = tag("div", f"tokens not shown: {session.labels.named(flow.doubt)}", class_="bad")
@@ -75,7 +77,7 @@ def render_mark(session: Session, txid: Txid) -> Html:
     if verdict and (verdict.signed or (verdict.checked and verdict.checked.quorum_inputs)):
         return tag("i", class_="mark operators")
     if verdict and verdict.refusal:  # dishonest operators may have signed it
-        flow = flow_of(verdict.tx, session.ledger, session.labels)
+        flow = build_flow(verdict.tx, session.ledger, session.labels)
         if flow and QUORUM in flow.owners:
             return tag("i", class_="mark operators")
     height = session.ledger.confirmed_at(txid)

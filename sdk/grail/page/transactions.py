@@ -17,7 +17,7 @@ from grail.client.chain.transactions.summaries import (
 from grail.client.maps.views import has_result_decimals
 from grail.client.overview.units import ViewUnits
 from grail.contract.app_class.call import DEPLOY
-from grail.display import Html, amount, html_table, tag
+from grail.display import Html, format_amount, render_html_table, tag
 from grail.display.amounts import (
     UNITS_NOTE,
     Denominations,
@@ -38,7 +38,14 @@ from grail.protocol.charms.history import COINBASE, Validated
 from grail.types import OutPoint, Txid
 from grail.wallet.coins import Coin
 from grail.wallet.tx_stages import list_accepted_stages, list_stages
-from grail.web.site import PageRequest, PageResponse, facts, link, section, whole
+from grail.web.site import (
+    PageRequest,
+    PageResponse,
+    render_definitions,
+    render_section,
+    render_unabbreviated,
+    render_view_link,
+)
 
 MAX_COIN_ROWS = 10
 """Maximum number of coins in the table of a wallet or an app."""
@@ -111,19 +118,19 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
     location = "unconfirmed"
     if height is not None:
         location = Html(
-            link(f"block {height:,}", "blocks", str(height))
+            render_view_link(f"block {height:,}", "blocks", str(height))
             + tag("span", f", confirmations: {depth:,} ({finality})")
         )
     elif not ledger.is_live(txid):
         location = "dropped from the mempool"
     fee = compute_fee(flow)
-    rate = f"{amount(fee)}, {fee / tx.vsize:.1f} sat/vB" if fee else ""
+    rate = f"{format_amount(fee)}, {fee / tx.vsize:.1f} sat/vB" if fee else ""
     has_actions = any(list_actions_in_stage(session, stage) for stage in list_stages(ledger, tx))
     has_trace = has_actions and not is_visitor(session)
-    summary = facts(
-        ("txid", whole(txid)),
+    summary = render_definitions(
+        ("txid", render_unabbreviated(txid)),
         ("calls", ", ".join(_format_app_actions(session, tx, flow))),
-        ("trace", link("trace of each app", "traces", str(txid)) if has_trace else ""),
+        ("trace", render_view_link("trace of each app", "traces", str(txid)) if has_trace else ""),
         ("status", location),
         ("fee", rate),
         ("size", f"{tx.vsize:,} virtual bytes"),
@@ -140,14 +147,14 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
         [
             tag(
                 "div",
-                section("drawing", diagram, title="Transfers"),
-                section("about", summary, title="Details"),
+                render_section("drawing", diagram, title="Transfers"),
+                render_section("about", summary, title="Details"),
                 class_="cards",
                 data_in_btc=json.dumps(in_btc),
             ),
             *[app_section async for app_section in _render_effects(session, tx)],
             *render_signers_section(session, str(txid)),
-            section(
+            render_section(
                 "coins",
                 _render_inputs_and_outputs(session, flow and flow.for_display()),
                 title="Coins",
@@ -179,7 +186,7 @@ async def _render_effects(session: Session, tx: Tx) -> AsyncIterator[Html]:
                     rows.append(("", tag("small", UNITS_NOTE)))
                     has_note = True
                 title = f"What {action} did in {abbreviate_id(format_app_name(session, contract))}"
-                yield section(f"effects-{index}", facts(*rows), title=title)
+                yield render_section(f"effects-{index}", render_definitions(*rows), title=title)
 
 
 def format_verdict(verdict: Validated | None) -> str:
@@ -211,7 +218,7 @@ def _render_inputs_and_outputs(session: Session, flow: Flow | None) -> Html:
         destination = render_tx_link(spender) if spender else unspent_label
         label = f"out\N{NO-BREAK SPACE}{part.outpoint.vout}"
         rows.append((label, part.whose, part.held, destination if part.plain else ""))
-    return html_table(("", "owner", "holds", "from, or spent in"), rows)
+    return render_html_table(("", "owner", "holds", "from, or spent in"), rows)
 
 
 TXID_PREFIX_LENGTH = 12
@@ -220,7 +227,7 @@ TXID_PREFIX_LENGTH = 12
 
 def render_tx_link(txid: Txid) -> Html:
     """A link to a transaction, with the first digits of its txid."""
-    return link(
+    return render_view_link(
         f"{str(txid)[:TXID_PREFIX_LENGTH]}…",
         "transactions",
         str(txid),
@@ -232,7 +239,7 @@ def render_tx_link(txid: Txid) -> Html:
 def render_coin_link(coin: OutPoint) -> Html:
     """A link to the transaction that made a coin."""
     text = f"{str(coin.txid)[:TXID_PREFIX_LENGTH]}…:{coin.vout}"
-    return link(text, "transactions", str(coin.txid), title=str(coin), class_="code")
+    return render_view_link(text, "transactions", str(coin.txid), title=str(coin), class_="code")
 
 
 def render_coin_table(
@@ -245,11 +252,11 @@ def render_coin_table(
         for coin in sorted(coins, key=lambda coin: (not coin.charms, -coin.sats))[:MAX_COIN_ROWS]
     ]
     if not rows:
-        return section("coins", tag("p", empty_text, class_="soft"), title=title)
+        return render_section("coins", tag("p", empty_text, class_="soft"), title=title)
     omitted = len(coins) - len(rows)
     overflow_note = tag("p", f"{omitted:,} more", class_="soft") if omitted else ""
-    return section(
-        "coins", html_table(("coin", "sats", "tokens"), rows), overflow_note, title=title
+    return render_section(
+        "coins", render_html_table(("coin", "sats", "tokens"), rows), overflow_note, title=title
     )
 
 

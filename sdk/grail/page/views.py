@@ -28,7 +28,7 @@ from grail.page.transactions import render_transaction_page
 from grail.page.wallets import render_address_page, render_wallet_page, render_wallets_page
 from grail.storage import class_list
 from grail.web.api import Endpoint, Stream
-from grail.web.site import Action, PageRequest, PageResponse, View, section
+from grail.web.site import Action, PageRequest, PageResponse, View, render_section
 
 SEARCH_HELP = (
     "Search finds a txid or its beginning, an address, a block by its number or hash, and wallets, "
@@ -44,7 +44,7 @@ async def handle_search(request: PageRequest) -> PageResponse | str:
         return path
     return PageResponse(
         f"No results for {text[:80]}" if text.strip() else "Search",
-        [section("found", tag("p", SEARCH_HELP))],
+        [render_section("found", tag("p", SEARCH_HELP))],
     )
 
 

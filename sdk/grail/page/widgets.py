@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from grail.display import Html, tag
 from grail.types import Txid
-from grail.web.site import link
+from grail.web.site import render_view_link
 
 
 class Tab(NamedTuple):
@@ -43,7 +43,12 @@ def render_avatar(name: str, *, is_token: bool = True) -> Html:
 
 def render_named_link(name: str, *path: str, is_token: bool = False) -> Html:
     """Render an avatar and a link, for a list of apps or wallets."""
-    return tag("span", render_avatar(name, is_token=is_token), link(name, *path), class_="named")
+    return tag(
+        "span",
+        render_avatar(name, is_token=is_token),
+        render_view_link(name, *path),
+        class_="named",
+    )
 
 
 class TxColumn(NamedTuple):
@@ -57,8 +62,8 @@ def render_tx_row(txid: Txid, height: int | None, *cells: Html, stage: int = 0) 
     """Render a row of `render_tx_table`: these cells, the block and the txid."""
     block = tag("span", "Unconfirmed", class_="badge waiting")
     if height is not None:
-        block = link(f"{height:,}", "blocks", str(height))
-    short_id = link(str(txid)[:8], "transactions", str(txid), class_="code soft")
+        block = render_view_link(f"{height:,}", "blocks", str(height))
+    short_id = render_view_link(str(txid)[:8], "transactions", str(txid), class_="code soft")
     return tag(
         "tr",
         *cells,

@@ -64,7 +64,7 @@ async def _compute_extra_fee(
     shortfalls = [0]
     if any(coin.height is None for coin in guarded_coins):
         ancestors = ledger.unconfirmed_ancestors(assembled.tx)
-        vsize, ancestor_fees = await size_and_fees(ledger, ancestors)
+        vsize, ancestor_fees = await sum_size_and_fees(ledger, ancestors)
         shortfalls.append(rate * vsize - ancestor_fees)
         if len(ancestors) == max_unconfirmed:
             shortfalls.append(ancestor_fees - assembled.fee)
@@ -105,11 +105,11 @@ async def measure_cluster(ledger: Ledger, tx: Tx) -> MempoolCluster:
         for vout in range(len(member.outputs)):
             if (child := ledger.spender(member.outpoint(vout))) is not None:
                 queue.append(child)
-    _, fees = await size_and_fees(ledger, txids)
+    _, fees = await sum_size_and_fees(ledger, txids)
     return MempoolCluster(frozenset(txids), weight, fees)
 
 
-async def size_and_fees(ledger: Ledger, txids: Iterable[Txid]) -> tuple[int, int]:
+async def sum_size_and_fees(ledger: Ledger, txids: Iterable[Txid]) -> tuple[int, int]:
     """Return the total virtual size and the total fees of these transactions.
 
     Both are computed from the transactions themselves. The node is not asked, because false numbers

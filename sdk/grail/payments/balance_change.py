@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from itertools import zip_longest
 from typing import NamedTuple
 
-from grail.display import amount
+from grail.display import format_amount
 from grail.draft.assembled import Assembled
 from grail.draft.draft import CARRIER
 from grail.errors import LimitMissed
@@ -148,8 +148,8 @@ class BalanceChange:
                 bound = "quoted"
             error = LimitMissed(
                 "StaleTip",
-                f"not sent: you would {verb} {amount(current, token)}, but the card shows "
-                f"{amount(abs(limit), token)}",
+                f"not sent: you would {verb} {format_amount(current, token)}, but the card shows "
+                f"{format_amount(abs(limit), token)}",
                 hint="check a new card, and send its terms",
             )
             error.details = {"token": name, "current": str(current), bound: str(abs(limit))}
@@ -159,8 +159,8 @@ class BalanceChange:
         if bounds.all_sats is not None and self.all_sats < bounds.all_sats:
             error = LimitMissed(
                 "StaleTip",
-                f"not sent: with a miners' fee of {amount(self.fee)}, this would cost "
-                f"{amount(bounds.all_sats - self.all_sats)} more than the card allows",
+                f"not sent: with a miners' fee of {format_amount(self.fee)}, this would cost "
+                f"{format_amount(bounds.all_sats - self.all_sats)} more than the card allows",
                 hint="check a new card, and send its terms",
             )
             error.details = {"token": SATS, "fee": str(self.fee)}

@@ -28,7 +28,7 @@ def in_block(session: Session, nft: App, at: OutPoint, *, or_own: bool = False) 
         tx = session.ledger.ever_seen(at.txid)
         inputs = () if tx is None else (txin.outpoint for txin in tx.inputs)
         previous = next(
-            (outpoint for outpoint in inputs if nft in charms_at(session, outpoint)), None
+            (outpoint for outpoint in inputs if nft in get_output_charms(session, outpoint)), None
         )
         if previous is None:
             break
@@ -36,7 +36,7 @@ def in_block(session: Session, nft: App, at: OutPoint, *, or_own: bool = False) 
     return at
 
 
-def charms_at(session: Session, at: OutPoint) -> Mapping[App, Any]:
+def get_output_charms(session: Session, at: OutPoint) -> Mapping[App, Any]:
     """Return the charms on an output, even if the output is already spent."""
     verdict = session.ledger.verdict(at.txid)
     return {} if verdict is None else verdict.charms[at.vout] or {}

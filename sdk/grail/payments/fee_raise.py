@@ -20,18 +20,18 @@ from grail.bitcoin import script
 from grail.bitcoin.psbt import Psbt
 from grail.bitcoin.tx import Tx, TxIn, verify_inputs
 from grail.calls.user_warnings import PrivacyWarning, warn
-from grail.display import amount
+from grail.display import format_amount
 from grail.draft.assembled import Assembled
 from grail.draft.draft import Draft, Payment
 from grail.draft.fee_limit import ANY_USUAL, SMALL_FEE, FeeLimit
 from grail.errors import InsufficientFunds, InvalidInput
 from grail.node.node import MempoolEntry
 from grail.payments import coin_selection, hints
-from grail.payments.ancestor_fees import size_and_fees
-from grail.payments.block_state import charms_at
+from grail.payments.ancestor_fees import sum_size_and_fees
+from grail.payments.block_state import get_output_charms
 from grail.payments.operation import make_intent
 from grail.payments.receipt import Receipt
-from grail.payments.records import Outgoing, request_of
+from grail.payments.records import Outgoing, encode_signed_request
 from grail.payments.recovery import resume_call
 from grail.payments.send import lock_idempotency_key
 from grail.payments.session import Session
@@ -42,7 +42,7 @@ from grail.protocol.charms.app import NFT, Contract
 from grail.protocol.requests.evidence import SigningRequest
 from grail.types import OutPoint, Sats, Txid, TxOut
 from grail.wallet.account import Account, WatchOnlyAccount
-from grail.wallet.coins import Coin, plain
+from grail.wallet.coins import Coin, list_plain_coins
 
 OPERATION_NAME = hints.FEE_RAISE
 
@@ -174,9 +174,9 @@ class _FeeBump:
     @staticmethod
     async def _compute_mempool_entry(session: Session, tx: Tx) -> MempoolEntry:
         """Return a transaction's size and fee, both alone and with its unconfirmed ancestors."""
-        vsize, fee = await size_and_fees(session.ledger, [tx.txid])
+        vsize, fee = await sum_size_and_fees(session.ledger, [tx.txid])
         ancestors = session.ledger.unconfirmed_ancestors(tx)
-        ancestor_vsize, ancestor_fees = await size_and_fees(session.ledger, ancestors)
+        ancestor_vsize, ancestor_fees = await sum_size_and_fees(session.ledger, ancestors)
         entry = await session.node.getmempoolentry(tx.txid)
         return replace(
             entry,
@@ -239,14 +239,15 @@ class _FeeBump:
             self.fee_limit.check(fee, vsize)
         elif payment_sats is not None and fee > max(payment_sats, SMALL_FEE):
             raise InvalidInput(
-                f"raising the fee to {self.rate} sat/vB would cost {amount(fee)}, and "
-                f"{self.tx.txid} pays {amount(payment_sats)}",
+                f"raising the fee to {self.rate} sat/vB would cost {format_amount(fee)}, and "
+                f"{self.tx.txid} pays {format_amount(payment_sats)}",
                 hint=f"the rate is for each of {vsize:,} bytes: ask for a lower rate, or allow "
                 f"this fee with fee_limit={fee} or --fee-limit",
             )
         elif not self.fee_limit.allows(fee, vsize):
             warnings.warn(
-                f"this raise costs {amount(fee)}: the rate of {self.rate} is for each of {vsize:,} "
+                f"this raise costs {format_amount(fee)}: "
+                f"the rate of {self.rate} is for each of {vsize:,} "
                 "bytes. fee_limit= or --fee-limit sets the maximum cost",
                 stacklevel=2,
             )
@@ -261,7 +262,7 @@ class _FeeBump:
         """Return the confirmed coins without tokens that no other payment needs."""
         coins = self.session.purse(self.account.script).coins
         free = coin_selection.exclude_at_risk(self.session, coins)
-        return plain(coin for coin in free if coin.height is not None)
+        return list_plain_coins(coin for coin in free if coin.height is not None)
 
     # ---- by a child
 
@@ -272,7 +273,7 @@ class _FeeBump:
                 f"no output of {self.tx.txid} belongs to wallet {self.account.name!r}",
                 hint="raise the fee from a wallet that received one of its outputs",
             )
-        plain_outputs = plain(self.own_outputs)
+        plain_outputs = list_plain_coins(self.own_outputs)
         parent_output = (
             plain_outputs[0] if plain_outputs else max(self.own_outputs, key=lambda coin: coin.sats)
         )
@@ -301,7 +302,7 @@ class _FeeBump:
                 )
         raise InsufficientFunds(
             f"the wallet's {len(spare_coins)} confirmed coins without tokens and its output of "
-            f"{amount(parent_output.sats)} cannot cover {self.rate} sat/vB for "
+            f"{format_amount(parent_output.sats)} cannot cover {self.rate} sat/vB for "
             f"{self.entry.ancestor_vsize} vB and for the child transaction",
             hint="add sats to the wallet, or use a lower fee rate",
         )
@@ -316,7 +317,7 @@ class _FeeBump:
         ancestors = map(session.ledger.ever_seen, session.ledger.unconfirmed_ancestors(self.tx))
         for tx in (self.tx, *ancestors):
             if tx is not None and any(out.script == own_script for out in tx.outputs):
-                input_charms = (charms_at(session, txin.outpoint) for txin in tx.inputs)
+                input_charms = (get_output_charms(session, txin.outpoint) for txin in tx.inputs)
                 if all(any(app.tag == NFT for app in charms) for charms in input_charms):
                     return tx.txid
         return None
@@ -384,7 +385,8 @@ class _FeeBump:
         fee = self.rate * self.entry.vsize
         if fee <= self.entry.fee:
             raise InvalidInput(
-                f"{old_tx.txid} pays {amount(self.entry.fee)} for {self.entry.vsize} vB already",
+                f"{old_tx.txid} pays {format_amount(self.entry.fee)} for "
+                f"{self.entry.vsize} vB already",
                 hint="use a higher fee rate",
             )
         fee = max(fee, self.entry.fee + INCREMENT * self.entry.vsize)
@@ -400,7 +402,7 @@ class _FeeBump:
         index = self._get_change_index()
         if change < script.dust_limit(self.account.script):
             raise InsufficientFunds(
-                f"the change of {amount(old_tx.outputs[index].sats)} does not pay "
+                f"the change of {format_amount(old_tx.outputs[index].sats)} does not pay "
                 f"{fee - self.entry.fee:,} more sats of fee",
                 hint="raise the fee with a child transaction (CPFP) instead",
             )
@@ -461,7 +463,7 @@ class _FeeBump:
             request = await self._rebuild_signing_request(new_tx, quorum_inputs)
         else:
             verify_inputs(new_tx, prevouts)
-            request = request_of(new_tx)
+            request = encode_signed_request(new_tx)
         scripts = (self.account.script,)
         job = Outgoing(OPERATION_NAME, request, fee, accounts=scripts, intent=self.intent)
         return await self.session.submit(job)

@@ -16,7 +16,7 @@ from types import MappingProxyType
 from grail.bitcoin import addresses
 from grail.bitcoin.script import Op
 from grail.bitcoin.tx import Tx
-from grail.display import Cell, Html, amount, tag, transfers
+from grail.display import Cell, Html, format_amount, tag, transfers
 from grail.display.amounts import (
     BTC,
     DenominatedDict,
@@ -87,7 +87,7 @@ class Part:
     @property
     def plain(self) -> list[str]:
         """The coin's sats, as text. Empty for an output with data."""
-        return [] if self.whose == NOBODY else [amount(self.sats)]
+        return [] if self.whose == NOBODY else [format_amount(self.sats)]
 
     @property
     def charmed(self) -> list[str]:
@@ -183,11 +183,11 @@ class Flow:
             # The sats that only carry an app's coin stand apart from the amount, as on a card.
             if 0 < -carriers < net[SATS] and not token_output_sats:
                 gained = _format_amounts(net - Counter({SATS: -carriers}), tokens)
-                gained += f", and {amount(-carriers)} out of token outputs"
+                gained += f", and {format_amount(-carriers)} out of token outputs"
             locked_text = _format_amounts(locked, tokens)
             if 0 < carriers < locked[SATS]:
                 locked_text = _format_amounts(locked - Counter({SATS: carriers}), tokens)
-                locked_text += f", and {amount(carriers)} in token outputs"
+                locked_text += f", and {format_amount(carriers)} in token outputs"
             if paid and len(nets) == 1 and list(received_by.values()) == [paid]:
                 suffix = f", and got {gained}" if gained else ""
                 return f"{owner} paid {next(iter(received_by))} {paid}{suffix}"
@@ -387,7 +387,7 @@ class Flow:
     def draw_coins(self, to: Callable[[Part], str] = lambda _: "") -> Html:
         """Return only the bands of `draw`, with their legend."""
         fee = sum(part.sats for part in self.spent) - sum(part.sats for part in self.made)
-        fee_strands = [CoinBand("fee", [amount(fee)], fee, "fee")] if fee > 0 else []
+        fee_strands = [CoinBand("fee", [format_amount(fee)], fee, "fee")] if fee > 0 else []
         outputs = self.visible_outputs
         bands = draw_coin_bands(
             _build_strands(self.spent, (), to),
@@ -450,7 +450,7 @@ def _sum_amounts(parts: Iterable[Part]) -> Counter[str]:
 def _format_amounts(net: Counter[str], tokens: Denominations, token_output_sats: int = 0) -> str:
     """Return the positive amounts as text, with the tokens first."""
     phrases = [
-        amount(count, tokens.of(token))
+        format_amount(count, tokens.of(token))
         for token, count in sorted(net.items())
         if count > 0 and token != SATS
     ]
@@ -458,7 +458,7 @@ def _format_amounts(net: Counter[str], tokens: Denominations, token_output_sats:
     if sats > 0:
         is_with_token = len(phrases) == 1 and sats in {CARRIER, token_output_sats}
         carrier_note = " in token outputs" if is_with_token else ""
-        phrases.append(f"{amount(sats)}{carrier_note}")
+        phrases.append(f"{format_amount(sats)}{carrier_note}")
     return " and ".join(filter(None, [", ".join(phrases[:-1]), *phrases[-1:]]))
 
 
@@ -486,7 +486,12 @@ def _build_strands(
     if len(parts) > MOST:
         remaining_sats = sum(part.sats for part in parts[MOST:])
         strands.append(
-            CoinBand(f"{len(parts) - MOST:,} more", [amount(remaining_sats)], remaining_sats, "own")
+            CoinBand(
+                f"{len(parts) - MOST:,} more",
+                [format_amount(remaining_sats)],
+                remaining_sats,
+                "own",
+            )
         )
     return strands
 
@@ -495,7 +500,9 @@ def _format_coin_label(part: Part) -> list[str]:
     """Return the lines of a coin's label, without the sats of a coin that only carries charms."""
     tokens = get_denominations(part.charms)
     units = [
-        amount(count, tokens.of(token)) for token, count in part.charms.items() if count is not None
+        format_amount(count, tokens.of(token))
+        for token, count in part.charms.items()
+        if count is not None
     ]
     if part.sats == CARRIER and part.charms:
         return units or ["app state"]
@@ -503,7 +510,7 @@ def _format_coin_label(part: Part) -> list[str]:
 
 
 def _format_remaining_coins(parts: Sequence[Part]) -> str:
-    return f"{len(parts) - MOST:,} more: {amount(sum(part.sats for part in parts[MOST:]))}"
+    return f"{len(parts) - MOST:,} more: {format_amount(sum(part.sats for part in parts[MOST:]))}"
 
 
 def format_senders(flow: Flow) -> str:
@@ -511,7 +518,7 @@ def format_senders(flow: Flow) -> str:
     return " and ".join(owner for owner in flow.owners if owner != QUORUM) or "somebody"
 
 
-def flow_of(
+def build_flow(
     tx: Tx,
     ledger: Ledger,
     labels: Labels,
@@ -646,7 +653,7 @@ def named(charms: Mapping[App, Data], labels: Labels) -> DenominatedDict[int | N
 def format_charms(charms: DenominatedDict[int | None]) -> list[str]:
     """Format each token and each state in a result of `named`."""
     tokens = get_denominations(charms)
-    return [name if n is None else amount(n, tokens.of(name)) for name, n in charms.items()]
+    return [name if n is None else format_amount(n, tokens.of(name)) for name, n in charms.items()]
 
 
 def _read_input_charms(tx: Tx, ledger: Ledger) -> list[Mapping[App, Data]]:

@@ -13,7 +13,7 @@ from grail.bitcoin.tx import Tx
 from grail.draft.assembled import Assembled
 from grail.errors import CoinsTaken, GrailError, InvalidInput
 from grail.payments import ancestor_fees, coin_selection, recovery
-from grail.payments.flow import flow_of
+from grail.payments.flow import build_flow
 from grail.payments.multipart.progress import CallProgress, find_progress, mark_given_up
 from grail.payments.multipart.records import MultipartRecord
 from grail.payments.operation import CoinPolicy
@@ -68,7 +68,7 @@ async def retry_call(
                 if not progress.open:
                     return await finish_parts(progress.record)
             tx = await _find_payment(session, script, txid)
-            _, fee = await ancestor_fees.size_and_fees(session.ledger, [tx.txid])
+            _, fee = await ancestor_fees.sum_size_and_fees(session.ledger, [tx.txid])
             return Receipt("call", tx.txid, fee, tx.vsize, earlier=True)
         _require_accepted("retried", call, find_affected_by_retry(call, calls), affects)
         if call.progress is not None:
@@ -211,7 +211,7 @@ async def _find_payment(session: Session, script: bytes, txid: Txid) -> Tx:
 
 def _is_own_transaction(session: Session, script: bytes, tx: Tx) -> bool:
     """Judge by the coins, because the outbox forgets who made a final transaction."""
-    flow = flow_of(tx, session.ledger, session.labels)
+    flow = build_flow(tx, session.ledger, session.labels)
     if flow is None:
         return False
     # A peg-in, a recovery or a private call spends no wallet's coin, and belongs to its payee.

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from grail.display import Cell, Html, Id, Renderable, Table, amount, frame_of
+from grail.display import Cell, Html, Id, Renderable, Table, format_amount, frame_of
 from grail.errors import InvalidInput
 from grail.markup import card, tag
 from grail.markup.long_tables import select_ends
@@ -164,9 +164,9 @@ class Receipt(Renderable, Immutable):
                 owners = self.flow.owners if self.flow else ()
                 rows.append(("spendable", " ".join(["now", *(f"by {owner}" for owner in owners)])))
         current_fee = self.outlook.now.fee if self.outlook else None
-        fee = amount(self.fee)
+        fee = format_amount(self.fee)
         if current_fee is not None and current_fee > self.fee:
-            fee = f"{amount(current_fee)}, raised from {self.fee:,}"
+            fee = f"{format_amount(current_fee)}, raised from {self.fee:,}"
         rows += [("fee", fee), ("size", f"{self.vsize:,} vB")]
         if self.constraints:
             rows.append(("constraints", f"{self.constraints:,}"))
@@ -241,7 +241,7 @@ def _format_duration(seconds: float) -> str:
     return f"{seconds:.1f} s" if seconds >= 1 else f"{1000 * seconds:.0f} ms"
 
 
-def txid_of(which: Receipt | Txid | str) -> Txid:
+def resolve_txid(which: Receipt | Txid | str) -> Txid:
     """Return the txid of a receipt, or of a txid in any form. Raises `InvalidInput`."""
     which = getattr(which, "txid", which)
     if not isinstance(which, Txid | str):

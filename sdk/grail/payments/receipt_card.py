@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from grail.markup import Cell, Html, Id, card, join, tag, text_of
+from grail.markup import Cell, Html, Id, card, format_cell_text, join, tag
 from grail.markup.long_tables import FIRST_ROWS, select_ends
 from grail.payments.flow import Flow
 from grail.payments.status import CONFIRMED, REPLACED, WAITING, TxStatus
@@ -54,7 +54,7 @@ def render_warnings(rows: Rows) -> Iterator[Html]:
     """Yield a notice for each row that the user must not overlook."""
     for label, text in rows:
         if label in WARNING_LABELS:
-            yield card.notice(f"{text_of(label).capitalize()}:", text_of(text))
+            yield card.notice(f"{format_cell_text(label).capitalize()}:", format_cell_text(text))
 
 
 def render_rows(title: str, rows: Rows, *, is_open: bool = True) -> Html:
@@ -62,7 +62,7 @@ def render_rows(title: str, rows: Rows, *, is_open: bool = True) -> Html:
     ends, omitted = select_ends(rows)
     visible = [(label, _draw_arrows(value)) for label, value in ends]
     gap = card.prose(f"{omitted:,} more rows: `print()` shows all") if omitted else ""
-    preview = " · ".join(" ".join(map(text_of, row)) for row in visible[:FIRST_ROWS])
+    preview = " · ".join(" ".join(map(format_cell_text, row)) for row in visible[:FIRST_ROWS])
     return card.section(title, card.pairs(visible, gap), preview=preview, is_open=is_open)
 
 
@@ -82,7 +82,7 @@ def render_transaction(txid: str, rows: Rows, facts: Sequence[str]) -> Html:
     """Render the folded details of a transaction. `facts` are their preview."""
     whole_txid = tag("code", txid, class_="id")
     table = card.pairs(
-        (text_of(label).capitalize(), whole_txid if label == "txid" else value)
+        (format_cell_text(label).capitalize(), whole_txid if label == "txid" else value)
         for label, value in rows
     )
     preview = join(tag("code", f"{txid[:8]}\N{HORIZONTAL ELLIPSIS}"), *facts, separator=" · ")

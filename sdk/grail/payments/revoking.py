@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
-from grail.display import amount
+from grail.display import format_amount
 from grail.draft.assembled import Assembled
 from grail.draft.draft import Purse
 from grail.draft.fee_limit import ANY_USUAL
@@ -89,7 +89,7 @@ def build_outbidding(
             return raised
     raise Unavailable(
         f"a PSBT cannot be revoked yet: its cancellation spends an unconfirmed coin, so it needs a "
-        f"fee of {amount(fee)}, which is above the wallet's funds or fee limit",
+        f"fee of {format_amount(fee)}, which is above the wallet's funds or fee limit",
         hint=_GIVE_UP_LATER_HINT,
     )
 

@@ -8,7 +8,7 @@ from functools import partial
 from itertools import zip_longest
 
 from grail.calls.open_payments import PaymentScope, call_context, use_context
-from grail.display import amount, notebook
+from grail.display import format_amount, notebook
 from grail.draft.assembled import Assembled
 from grail.draft.draft import Draft, Purse
 from grail.draft.fee_limit import SMALL_FEE, FeeLimit
@@ -90,7 +90,7 @@ async def split_off_tokens(
     ):
         raise InvalidInput(
             f"the coins with this wallet's {names} hold many other tokens, and taking {names} out "
-            f"of them costs {amount(total_fee)}, expected at most {cap:,}",
+            f"of them costs {format_amount(total_fee)}, expected at most {cap:,}",
             hint="nothing was paid. Use fewer units, or allow this fee plus the call's fee with "
             "fee_limit=, or --fee-limit",
         ) from error
@@ -108,6 +108,8 @@ async def split_off_tokens(
         with use_context(finished_call), call_context():
             receipts.append(await send(split))
         max_fee = None if max_fee is None else max(max_fee - receipts[-1].fee, 0)
-    fees = amount(sum(receipt.fee for receipt in receipts))
-    notebook.note(f"first took {names} out of a coin with many other tokens, for a fee of {fees}")
+    fees = format_amount(sum(receipt.fee for receipt in receipts))
+    notebook.show_note(
+        f"first took {names} out of a coin with many other tokens, for a fee of {fees}"
+    )
     return receipts, replace(fee_limit, most=max_fee)

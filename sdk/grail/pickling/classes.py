@@ -124,7 +124,7 @@ def select_members(class_: type, members: Mapping[str, Any]) -> dict[str, Any]:
         return {n: value for n, value in members.items() if _is_enum_addition(class_, n, value)}
     fields = members.get("_fields", ()) if issubclass(class_, tuple) else ()
     return {
-        # A list field holds functions of the SDK, which `fields_of` sets again.
+        # A list field holds functions of the SDK, which `get_fields` sets again.
         name: Several(value.name, value.start) if isinstance(value, Several) else value
         for name, value in members.items()
         if name not in _INTERPRETER_ATTRIBUTES

@@ -12,7 +12,7 @@ _PLACEHOLDER = re.compile(r"\{(\w+)\}")
 _WEB_WORDINGS: dict[str, str] = {}
 
 
-def advice(text: str, *, web: str) -> str:
+def add_web_wording(text: str, *, web: str) -> str:
     """Return `text`, which web clients see as `web` in any hint or warning.
 
     Call it when a module is loaded. Both may have placeholders for `str.format`, such as `{name}`.
@@ -23,7 +23,7 @@ def advice(text: str, *, web: str) -> str:
 
 
 def apply_web_wording(text: str) -> str:
-    """Replace each piece of `advice` by its web wording. A longer piece wins over its parts."""
+    """Replace each registered text by its web wording. A longer text wins over its parts."""
     for wording in sorted(_WEB_WORDINGS, key=len, reverse=True):
         parts = enumerate(_PLACEHOLDER.split(wording))
         pattern = "".join(

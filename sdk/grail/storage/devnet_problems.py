@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from grail.errors import GrailError
-from grail.runtime.web_wording import advice
+from grail.runtime.web_wording import add_web_wording
 from grail.storage import network_file
 from grail.storage.devnet_processes import ProcessState, read_manager, read_process_states
 from grail.storage.network_file import NetworkFile
@@ -91,7 +91,7 @@ def _has_less_free_space(folder: Path, limit: int) -> bool:
     return False
 
 
-_START_OPERATORS_HINT = advice(
+_START_OPERATORS_HINT = add_web_wording(
     "first {how}, to bring the operators back",
     web="press Start under Operators (POST operators/NAME/start)",
 )

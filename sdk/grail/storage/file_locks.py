@@ -15,7 +15,7 @@ def lock_file(handle: int, *, wait: bool = True) -> None:
 
 
 @contextmanager
-def unlocking(handle: int) -> Iterator[None]:
+def unlock_on_exit(handle: int) -> Iterator[None]:
     """Release a file's lock after the block, in the process that has entered the block.
 
     Closing the file is not enough, because a forked child's copy of the handle keeps the lock.

@@ -10,7 +10,7 @@ import contextlib
 import hashlib
 from pathlib import Path
 
-from grail.storage.private_files import cache_root, private_folder, write_private
+from grail.storage.private_files import cache_root, ensure_private_folder, write_private
 
 
 class HashedFiles:
@@ -30,7 +30,7 @@ class HashedFiles:
         if self.folder is None:
             self._memory[digest] = raw
         elif self.get(digest) is None:
-            write_private(private_folder(self.folder) / digest.hex(), raw)
+            write_private(ensure_private_folder(self.folder) / digest.hex(), raw)
         return digest
 
     def get(self, digest: bytes) -> bytes | None:

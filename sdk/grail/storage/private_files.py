@@ -24,7 +24,7 @@ HALF = re.compile(r"\..+\.(\d{1,10})\.[0-9a-f]{8}")
 """The name of a temporary file. It contains the id of the process that writes the file."""
 
 
-def state_root() -> Path:
+def get_state_root() -> Path:
     """The folder for running networks and wallets: XDG_STATE_HOME/grail-pro."""
     return _resolve_xdg_folder("XDG_STATE_HOME", ".local/state")
 
@@ -46,7 +46,7 @@ def _resolve_xdg_folder(variable: str, default: str) -> Path:
         ) from exc
 
 
-def private_folder(path: Path) -> Path:
+def ensure_private_folder(path: Path) -> Path:
     """Create a folder with mode 0700, or check an existing one. Old temporary files are deleted.
 
     Raises `InvalidInput` if other users can enter the folder, and `Unavailable` if it cannot be
@@ -58,7 +58,7 @@ def private_folder(path: Path) -> Path:
         with contextlib.suppress(FileExistsError):
             path.mkdir(mode=0o700)
     except OSError as exc:
-        raise unwritable(path, exc) from exc
+        raise make_unwritable_error(path, exc) from exc
     check_private(path)
     sweep(path)
     return path
@@ -104,7 +104,7 @@ def write_private(path: Path, data: bytes, *, lasting: bool = False) -> None:
     try:
         _write_atomically(path, data, overwrite=True, durable=lasting)
     except OSError as exc:
-        raise unwritable(path, exc) from exc
+        raise make_unwritable_error(path, exc) from exc
 
 
 def create_private(path: Path, data: bytes) -> None:
@@ -118,7 +118,7 @@ def create_private(path: Path, data: bytes) -> None:
     except FileExistsError:
         raise
     except OSError as exc:
-        raise unwritable(path, exc) from exc
+        raise make_unwritable_error(path, exc) from exc
 
 
 def _write_atomically(path: Path, data: bytes, *, overwrite: bool, durable: bool) -> None:
@@ -158,7 +158,7 @@ def unreadable(path: Path, error: OSError) -> InvalidInput:
     return InvalidInput(f"{path}: cannot be read: {error.strerror}")
 
 
-def unwritable(path: Path, error: OSError) -> Unavailable:
+def make_unwritable_error(path: Path, error: OSError) -> Unavailable:
     """The error for a file that cannot be written."""
     is_disk_full = error.errno in (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
     return Unavailable(

@@ -19,11 +19,11 @@ from grail.storage import file_locks
 from grail.storage.private_files import (
     HALF,
     create_private,
-    private_folder,
+    ensure_private_folder,
+    make_unwritable_error,
     read_private,
     sweep,
     unreadable,
-    unwritable,
     write_private,
 )
 from grail.storage.this_system import system
@@ -118,7 +118,7 @@ class DiskStore:
         """
         sweep(folder)
         for name in FOLDERS:
-            private_folder(folder / name)
+            ensure_private_folder(folder / name)
         return cls(folder)
 
     def read(self, name: str, *, secret: bool = False) -> bytes | None:
@@ -143,7 +143,7 @@ class DiskStore:
         try:
             system.retry_while_busy(lambda: path.unlink(missing_ok=True))
         except OSError as exc:
-            raise unwritable(path, exc) from exc
+            raise make_unwritable_error(path, exc) from exc
 
     def names(self, folder: str) -> list[str]:
         """See `Store.names`. Temporary files and the lock file of Windows are left out."""
@@ -163,10 +163,10 @@ class DiskStore:
         try:
             handle = system.open_folder_lock(folder)
         except OSError as exc:
-            raise unwritable(folder, exc) from exc
+            raise make_unwritable_error(folder, exc) from exc
         try:
             file_locks.lock_file(handle)
-            with file_locks.unlocking(handle):
+            with file_locks.unlock_on_exit(handle):
                 yield
         finally:
             os.close(handle)

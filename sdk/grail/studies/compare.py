@@ -15,7 +15,7 @@ from grail.comparison.market import Traders, random_walk, reseed_traders, resolv
 from grail.comparison.results import Comparison
 from grail.comparison.runs import Comparisons
 from grail.display.amounts import PriceScale
-from grail.display.progress import showing
+from grail.display.progress import open_progress_bar
 from grail.errors import InvalidInput
 from grail.market import inputs
 from grail.market.listing import normalize_rejection
@@ -31,7 +31,7 @@ from grail.studies.measures.backtest import (
 from grail.studies.measures.step_hook import OnStep, guard_hook
 from grail.studies.paths import PricePaths, validate_runs
 from grail.studies.workers import run_in_parallel
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 
 SAMPLES = 50
 """Depth is measured, and progress is shown, about this often for each exchange."""
@@ -104,7 +104,7 @@ def compare(
     """
     if not isinstance(traders, Traders | None):
         raise InvalidInput(
-            f"traders: got {as_given(traders)}, expected grail.Traders or None",
+            f"traders: got {format_input(traders)}, expected grail.Traders or None",
             hint="write traders=grail.Traders(per_step=5)",
         )
     if runs is not None:
@@ -128,7 +128,9 @@ def compare(
     if on_step is not None:
         local_game = replace(game, on_step=guard_hook(on_step, originals))
     if runs is None:
-        with showing("compare", len(entries) * len(sampled_steps), shown=progress) as advance:
+        with open_progress_bar(
+            "compare", len(entries) * len(sampled_steps), shown=progress
+        ) as advance:
             results = local_game.play_all_exchanges(series.path, 0, advance)
         measured = {name: result.columns for name, result in results.items()}
         return Comparison(
@@ -148,7 +150,7 @@ def compare(
         )
     tasks = enumerate(each.path for each in paths.iter_runs(runs))
     all_results = []
-    with showing("compare", runs, shown=progress) as advance:
+    with open_progress_bar("compare", runs, shown=progress) as advance:
         advance("runs")
         if on_step is not None:  # a worker cannot see whether the hook uses the wrong simulation
             all_results.append(local_game.run(*next(tasks)))

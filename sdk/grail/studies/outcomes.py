@@ -9,7 +9,7 @@ from numbers import Real
 from typing import Any, NamedTuple
 
 from grail.errors import InvalidInput
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 
 OWN_COLUMNS = "run", "error"
 """The columns that a study's frame has beside parameters and measures."""
@@ -33,7 +33,7 @@ class Outcome(NamedTuple):
 
     def describe(self) -> str:
         """Return the error or the measures, for a message."""
-        return self.error or as_given(self.measures, 200)
+        return self.error or format_input(self.measures, 200)
 
     def differs_from(self, other: Outcome) -> bool:
         """Whether a measure differs by more than another machine's rounding."""
@@ -54,21 +54,21 @@ def read_measures(returned: object, parameters: Collection[str]) -> dict[str, fl
     """Check what a study's function has returned. Raises `InvalidInput`."""
     if not isinstance(returned, Mapping) or not returned:
         raise InvalidInput(
-            f"study: the function returned {as_given(returned)}, expected a dict of measures",
+            f"study: the function returned {format_input(returned)}, expected a dict of measures",
             hint='end it with return {"insolvent": debt > 0, "bad debt": debt}',
         )
     measures = dict[str, float | bool]()
     for name, raw_value in returned.items():
         if not isinstance(name, str) or name in OWN_COLUMNS or name in parameters:
             raise InvalidInput(
-                f"study: got a measure named {as_given(name)}, expected a string other than "
+                f"study: got a measure named {format_input(name)}, expected a string other than "
                 f"{', '.join((*parameters, *OWN_COLUMNS))}",
                 hint="rename the measure",
             )
         value = math.nan if raw_value is None else unwrap_numpy_scalar(raw_value)
         if not isinstance(value, Real | Decimal):
             raise InvalidInput(
-                f"study: got {as_given(raw_value)} for {name}, expected a number or a bool",
+                f"study: got {format_input(raw_value)} for {name}, expected a number or a bool",
                 hint="return one measure for each number",
             )
         measures[name] = value if isinstance(value, bool) else float(value)

@@ -12,14 +12,14 @@ from grail.comparison.price_series import PriceSeries
 from grail.comparison.prices import read_relative_prices
 from grail.errors import InvalidInput
 from grail.user_input.callbacks import check_accepts_arguments
-from grail.user_input.quantities import whole
+from grail.user_input.quantities import read_integer
 
 MAX_RUNS = 10_000
 
 
 def validate_runs(runs: object, hint: str = "") -> int:
     """Raise `InvalidInput` for a number of runs that gives no interval, or is too large."""
-    if not 2 <= (count := whole(runs, "runs")) <= MAX_RUNS:
+    if not 2 <= (count := read_integer(runs, "runs")) <= MAX_RUNS:
         raise InvalidInput(f"runs: got {count:,}, expected 2 to {MAX_RUNS:,}", hint=hint)
     return count
 

@@ -10,7 +10,7 @@ from typing import Any
 
 from grail.errors import InvalidInput
 from grail.studies.outcomes import OWN_COLUMNS, unwrap_numpy_scalar
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 
 Setting = Mapping[str, Any]
 """The keyword arguments of a study's function."""
@@ -28,7 +28,7 @@ def read_settings(vary: Any) -> list[Setting]:
     rows = [*islice(combinations, MAX_SETTINGS + 1)] if isinstance(combinations, Iterable) else []
     if not rows or not all(isinstance(row, Mapping) for row in rows):
         raise InvalidInput(
-            f"vary: got {as_given(vary)}, expected at least one setting", hint=_VARY_HINT
+            f"vary: got {format_input(vary)}, expected at least one setting", hint=_VARY_HINT
         )
     if len(rows) > MAX_SETTINGS:
         raise InvalidInput(
@@ -55,7 +55,7 @@ def _iter_combinations(grid: Mapping[str, Any]) -> Iterable[Setting]:
     for name, values in grid.items():
         if isinstance(values, str | Mapping) or not isinstance(values, Iterable):
             raise InvalidInput(
-                f"vary: got {as_given(values)} for {name}, expected a list of values",
+                f"vary: got {format_input(values)} for {name}, expected a list of values",
                 hint=_VARY_HINT,
             )
     # The order of a set of strings differs between processes, and the first setting is the base.
@@ -67,7 +67,7 @@ def check_function(function: Callable[..., object], settings: Iterable[Setting])
     """Raise `InvalidInput` unless a study can call this function with each setting."""
     if not callable(function) or inspect.iscoroutinefunction(function):
         raise InvalidInput(
-            f"study: got {as_given(function)}, expected a function that is not async",
+            f"study: got {format_input(function)}, expected a function that is not async",
             hint="pass the function itself, as in grail.study(day, prices)",
         )
     signature = inspect.signature(function)
@@ -102,7 +102,7 @@ def find_setting(settings: Sequence[Setting], which: object) -> int:
     matches = matches or [index for index, setting in enumerate(settings) if is_included(setting)]
     if len(matches) != 1:
         raise InvalidInput(
-            f"{as_given(which)} matches {len(matches):,} settings, expected one",
-            hint=f"pass a setting as a dict, such as {as_given(settings[0], 100)}",
+            f"{format_input(which)} matches {len(matches):,} settings, expected one",
+            hint=f"pass a setting as a dict, such as {format_input(settings[0], 100)}",
         )
     return matches[0]

@@ -14,7 +14,7 @@ from typing import Any
 from grail.calls.user_warnings import redirect_warnings, warn
 from grail.comparison.market import resolve_seed
 from grail.comparison.price_series import PriceSeries
-from grail.display.progress import showing
+from grail.display.progress import open_progress_bar
 from grail.errors import InvalidInput
 from grail.simulation.engine.world import Deployed
 from grail.simulation.network import Simulation, simulate
@@ -24,7 +24,7 @@ from grail.studies.paths import PricePaths, validate_runs
 from grail.studies.settings import Setting, check_function, read_settings
 from grail.studies.study_results import Study, describe_gaps
 from grail.studies.workers import run_in_parallel
-from grail.user_input.quantities import whole
+from grail.user_input.quantities import read_integer
 
 TRIAL_RUNS = 3
 """If the first setting fails in so many first runs, the error is the function's and is raised."""
@@ -72,7 +72,7 @@ def study(
     notes = ["prices: the same in all runs"] * (paths.fixed is not None)
     outcomes = list[Outcome]()
     task_count = runs * len(settings)
-    with showing("study", task_count, shown=progress) as advance:
+    with open_progress_bar("study", task_count, shown=progress) as advance:
         advance("runs")
         run_prices = paths.iter_runs(runs)
         first_prices = [*islice(run_prices, TRIAL_RUNS)]
@@ -211,7 +211,7 @@ def _replay(
 ) -> tuple[Simulation, Outcome]:
     series = paths.generate_again(run)
     if step is not None:
-        step = whole(step, "steps")
+        step = read_integer(step, "steps")
         if not 0 < step < len(series):
             raise InvalidInput(f"step: got {step:,}, expected 1 to {len(series) - 1:,}")
         series = series[: step + 1]

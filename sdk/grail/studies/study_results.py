@@ -12,14 +12,14 @@ from grail.calls.user_warnings import warn
 from grail.comparison import estimates, plots
 from grail.comparison.estimates import Estimate
 from grail.comparison.market import validate_number_option
-from grail.display import Cell, Html, Table, pandas
+from grail.display import Cell, Html, Table, import_pandas
 from grail.errors import InvalidInput, Unavailable
 from grail.simulation.network import Simulation
 from grail.studies.outcomes import Outcome
 from grail.studies.settings import Setting, find_setting, format_setting
-from grail.user_input.name_checks import nearest
-from grail.user_input.quantities import whole
-from grail.user_input.short_repr import as_given
+from grail.user_input.name_checks import suggest_nearest_name
+from grail.user_input.quantities import read_integer
+from grail.user_input.short_repr import format_input
 
 TAIL = 0.95
 """A table shows this quantile of each number."""
@@ -112,7 +112,9 @@ class Study(Table):
             for setting, outcomes in zip(self._settings, self._outcomes, strict=True)
             for run, outcome in enumerate(outcomes)
         )
-        frame = pandas().DataFrame(rows, columns=[*parameters, "run", *self._measures, "error"])
+        frame = import_pandas().DataFrame(
+            rows, columns=[*parameters, "run", *self._measures, "error"]
+        )
         # Bools with gaps would be objects, for which `~` silently gives -1 and -2.
         return frame.astype({name: "boolean" for name in self._shares if frame[name].hasnans})
 
@@ -141,8 +143,8 @@ class Study(Table):
     def _collect_values(self, index: int, measure: str) -> list[float]:
         if measure not in self._measures:
             raise InvalidInput(
-                f"got {as_given(measure)}, expected one of: {', '.join(self._measures)}",
-                hint=nearest(str(measure), self._measures),
+                f"got {format_input(measure)}, expected one of: {', '.join(self._measures)}",
+                hint=suggest_nearest_name(str(measure), self._measures),
             )
         return [float(outcome.measures.get(measure, math.nan)) for outcome in self._outcomes[index]]
 
@@ -167,7 +169,7 @@ class Study(Table):
                 hint=f"write reopen(setting, highest={self._measures[-1]!r})",
             )
         if run is not None:
-            number = whole(run, "runs")
+            number = read_integer(run, "runs")
             count = len(self._outcomes[index])
             if not 0 <= number < count:
                 raise InvalidInput(f"reopen: got the run {number:,}, expected 0 to {count - 1:,}")

@@ -56,7 +56,7 @@ def run_in_parallel[T](
                 yield result
                 continue
             if not has_noted:
-                notebook.note(
+                notebook.show_note(
                     f"{caller} executes its runs in this process, because {result.reason}"
                 )
                 has_noted = True

@@ -20,7 +20,7 @@ from grail.protocol.charms.fact_list import Action, Fact, Name
 from grail.protocol.charms.public_inputs import Inputs
 from grail.protocol.charms.spell import PROOF_SIZE, ContractProof, Spell
 from grail.protocol.charms.state import kind_of
-from grail.wallet.coins import Coin, plain
+from grail.wallet.coins import Coin, list_plain_coins
 from grail.wallet.ledger import Ledger
 
 MAIN_KIND = 0
@@ -207,7 +207,7 @@ class _ForgedDraft(Draft):
         return token.contract if token and is_app else None
 
     def _add_signers(self, action: Action) -> tuple[int, ...]:
-        coins = plain(self._funding.coins)[: action.signers]
+        coins = list_plain_coins(self._funding.coins)[: action.signers]
         first_input = len(self.spends)
         self.spend(*coins)
         # A thief without coins gets the error for the fee, before these indexes are checked.

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 
 import anyio
 
-from grail.apps.pool.quotes import pool_port
+from grail.apps.pool.quotes import get_pool_port
 from grail.apps.zkbtc.peg_in import draft_peg_in
 from grail.client.chain.exchanges.markets import (
     build_current_market,
@@ -128,7 +128,7 @@ async def unproven_move(session: Session, thief: Account, pool: Contract) -> Att
     Charms in a wallet may move like this without a proof, but those of an app may not.
     """
     await session.refresh()
-    coin = pool_port(session, pool).coin
+    coin = get_pool_port(session, pool).coin
     funding = _make_funding(session, thief)
     forged = transactions.draft_unproven_move(session.context(), pool, coin, funding)
     request = await session.request(forged, thief)

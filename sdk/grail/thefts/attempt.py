@@ -20,13 +20,13 @@ from grail.client.chain.stolen_funds import (
     sum_funds,
 )
 from grail.client.deposits import PendingDeposit
-from grail.display import Cell, Html, Renderable, amount, tag
+from grail.display import Cell, Html, Renderable, format_amount, tag
 from grail.draft.assembled import Assembled
 from grail.draft.draft import Purse
 from grail.errors import InvalidInput, NodeError
 from grail.node.node import VERIFY_REJECTED
 from grail.payments.balance_change import SATS
-from grail.payments.block_state import charms_at
+from grail.payments.block_state import get_output_charms
 from grail.payments.hints import WAIT_FOR_BLOCK_HINT
 from grail.payments.keys import files
 from grail.payments.receipt import Receipt
@@ -40,7 +40,7 @@ from grail.thefts import gates, transactions
 from grail.thefts.app_drain import draft_app_drain, list_funded_coins
 from grail.thefts.gates import SILENT, GatePath
 from grail.thefts.operator_poll import build_log_entry, poll_operators
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.wallet.account import Account
 from grail.wallet.coins import Coin
 from grail.wallet.names import Pool
@@ -282,7 +282,7 @@ def _check_variant(variant: str, allowed: Sequence[str]) -> None:
     if variant and variant not in allowed:
         choices = " or ".join(repr(choice) for choice in allowed)
         raise InvalidInput(
-            f"how: got {as_given(variant, 60)}, expected {choices or 'nothing'}",
+            f"how: got {format_input(variant, 60)}, expected {choices or 'nothing'}",
             hint="omit `how` to try the default theft",
         )
 
@@ -331,7 +331,7 @@ def _describe_effect(session: Session, thief: Account, assembled: Assembled) -> 
     tx, labels = assembled.tx, session.labels
     spent = [spend.coin for spend in assembled.spends]
     made = [
-        Coin(tx.outpoint(index), output, charms_at(session, tx.outpoint(index)))
+        Coin(tx.outpoint(index), output, get_output_charms(session, tx.outpoint(index)))
         for index, output in enumerate(tx.outputs)
     ]
     own_spent = [coin for coin in spent if coin.output.script == thief.script]
@@ -340,7 +340,7 @@ def _describe_effect(session: Session, thief: Account, assembled: Assembled) -> 
     own_fee = assembled.fee if own_spent else 0  # a deposit pays the fee of its own peg-in
     gained[SATS] = sum(c.sats for c in own_made) - sum(c.sats for c in own_spent) + own_fee
     losses = describe_theft(session, tx)
-    fee_text = f", and paid a fee of {amount(own_fee)}" if own_fee else ""
+    fee_text = f", and paid a fee of {format_amount(own_fee)}" if own_fee else ""
     gains = f"{thief.name} got {format_funds(+gained, labels) or 'nothing'}{fee_text}"
     effect = "; ".join(filter(None, (losses, gains))) + "."
     verdict = session.ledger.verdict(tx.txid)

@@ -13,9 +13,9 @@ from grail.bitcoin.script import dust_limit
 from grail.bitcoin.tx import Tx, TxIn
 from grail.errors import InsufficientFunds, InvalidInput
 from grail.node.rpc_answer import Fields
-from grail.payments.block_state import charms_at
+from grail.payments.block_state import get_output_charms
 from grail.payments.receipt import Receipt
-from grail.payments.records import Outgoing, request_of
+from grail.payments.records import Outgoing, encode_signed_request
 from grail.payments.session import Session
 from grail.payments.status import CONFIRMED, WAITING
 from grail.types import OutPoint, Sats, Txid, TxOut
@@ -39,7 +39,7 @@ async def spend_payment_twice(session: Session, account: Account, txid: Txid) ->
             hint="try a payment from a larger coin",
         )
     refund = _build_refund(account, coins, fee)
-    job = Outgoing("double spend", request_of(refund), fee, accounts=(account.script,))
+    job = Outgoing("double spend", encode_signed_request(refund), fee, accounts=(account.script,))
     with session.outbox.reserve([*coins]):
         return await session.submit(job)
 
@@ -72,7 +72,7 @@ async def _fetch_plain_inputs(
                 hint="only the sender can spend a payment twice. For a coin that the operators "
                 "guard, try spend_twice(deposit)",
             )
-        if not charms_at(session, txin.outpoint):
+        if not get_output_charms(session, txin.outpoint):
             coins[txin.outpoint] = output
     if not coins:
         raise InvalidInput(

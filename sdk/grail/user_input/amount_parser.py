@@ -17,13 +17,13 @@ from grail.display.amounts import (
     SATS_DENOMINATION,
     Denomination,
     PriceScale,
-    amount,
+    format_amount,
 )
 from grail.errors import InvalidInput
 from grail.user_input.amount_text import AmountText
 from grail.user_input.number_formats import has_ambiguous_comma, is_huge_number, read_typed_number
-from grail.user_input.quantities import TOO_LARGE_HINT, split_amount, whole
-from grail.user_input.short_repr import as_given
+from grail.user_input.quantities import TOO_LARGE_HINT, read_integer, split_amount
+from grail.user_input.short_repr import format_input
 
 BITCOIN_UNITS = {"btc": BTC, "sats": SATS_DENOMINATION, "sat": SATS_DENOMINATION}
 
@@ -54,7 +54,7 @@ def read_amount_text(text: object, hint: str = _AMOUNT_HINT) -> AmountText:
     written = split_amount(text)
     if written is None:
         raise InvalidInput(
-            f"got {as_given(text)}, expected a string with a number and its unit",
+            f"got {format_input(text)}, expected a string with a number and its unit",
             hint=TOO_LARGE_HINT if isinstance(text, str) and is_huge_number(text) else hint,
         )
     return written
@@ -77,7 +77,7 @@ def parse_number(text: str, token: Denomination, *, per: str = "") -> int:
         hint = "only a token that was issued with decimals has fractions"
     elif len(fraction.rstrip("0")) > token.decimals:
         expected = f"at most {token.decimals} decimals"
-        hint = f"round it: the smallest unit is {amount(1, token)}"
+        hint = f"round it: the smallest unit is {format_amount(1, token)}"
     else:
         return int(integer + fraction.rstrip("0").ljust(token.decimals, "0"))
     raise InvalidInput(f"got {text[:80]} {token.symbol}, expected {expected}", hint=hint)
@@ -99,7 +99,7 @@ def read_sats(value: object) -> int:
     text = split_amount(value)
     if text and not text.raw and (unit := BITCOIN_UNITS.get(text.unit.lower())):
         return parse_number(text.number, unit)
-    return whole(value)
+    return read_integer(value)
 
 
 def read_price_worth(text: str) -> AmountText:
@@ -116,7 +116,7 @@ def read_price_base(text: str) -> AmountText | None:
     one = read_amount_text(f"1 {name}")
     if one.number != "1":  # a space separates thousands, so "per 100 ETH" would be for 1,100 ETH
         raise InvalidInput(
-            f'got {as_given(text)}, expected only a token after "per"',
+            f'got {format_input(text)}, expected only a token after "per"',
             hint='write the price of one token, as in "65000 USD per BTC"',
         )
     return one
@@ -136,8 +136,8 @@ def parse_stored_price(text: str, scale: PriceScale, *, may_round: bool = False)
         hint = "round the price"
         if may_round:
             hint += f" yourself: the nearest one differs by over {float(MAX_PRICE_ROUNDING):.2%}"
-        step = amount(scale.base.scale, scale.fine_quote)
-        raise InvalidInput(f"got {as_given(text)}, expected a multiple of {step}", hint=hint)
+        step = format_amount(scale.base.scale, scale.fine_quote)
+        raise InvalidInput(f"got {format_input(text)}, expected a multiple of {step}", hint=hint)
     return value
 
 
@@ -166,7 +166,7 @@ def explain_bare_number(label: str, number: int, tokens: Iterable[Denomination])
     if not scaled_tokens or not number:
         return ""
     del scaled_tokens[MAX_LISTED_TOKENS:]
-    meanings = " or ".join(amount(number, token) for token in scaled_tokens)
+    meanings = " or ".join(format_amount(number, token) for token in scaled_tokens)
     spellings = " or ".join(f'"{number} {token.name}"' for token in scaled_tokens)
     return (
         f"{label}: {number} has no unit, so as an amount it is {meanings}. "

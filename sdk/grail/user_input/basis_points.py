@@ -7,8 +7,8 @@ from numbers import Number
 
 from grail.errors import InvalidInput
 from grail.user_input.number_formats import read_typed_number
-from grail.user_input.pasted_text import pasted
-from grail.user_input.quantities import whole
+from grail.user_input.pasted_text import clean_pasted_text
+from grail.user_input.quantities import read_integer
 
 PER_PERCENT = 100
 PER_WHOLE = 10_000
@@ -25,7 +25,7 @@ def read_basis_points(value: object, name: str) -> int:
     if is_percentage(value) and (readings := _list_readings(value)):
         return readings[0]
     try:
-        return whole(value, "hundredths of a percent")
+        return read_integer(value, "hundredths of a percent")
     except InvalidInput as exc:
         exc.hint = suggest_basis_points(value, name)
         raise
@@ -43,7 +43,7 @@ def suggest_basis_points(value: object, name: str) -> str:
 
 def is_percentage(value: object) -> bool:
     """Whether a value is a text that ends with a percent sign."""
-    return isinstance(value, str) and pasted(value).endswith("%")
+    return isinstance(value, str) and clean_pasted_text(value).endswith("%")
 
 
 def _list_readings(value: object) -> list[int]:
@@ -53,7 +53,7 @@ def _list_readings(value: object) -> list[int]:
     if isinstance(value, Fraction) and abs(value) <= PER_WHOLE:
         value = float(value)
     # Seven digits hide the rounding error of a computed float, such as 1 - 0.997.
-    text = f"{value:.7g}" if isinstance(value, float) else pasted(str(value))
+    text = f"{value:.7g}" if isinstance(value, float) else clean_pasted_text(str(value))
     number = read_typed_number(text.removesuffix("%").strip())
     if number is None:
         return []

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable
 
 from grail.errors import InvalidInput
-from grail.user_input.pasted_text import pasted
+from grail.user_input.pasted_text import clean_pasted_text
 from grail.user_input.short_repr import SHOWN
 
 _LOOKALIKES = str.maketrans("01i", "oll")
@@ -26,12 +26,12 @@ def class_name(name: str) -> str:
         return name
     raise InvalidInput(
         f"the class of this app is called {name[:SHOWN]!a}, which can look like another app's name"
-        f"{foreign(name)}",
+        f"{describe_non_ascii(name)}",
         hint="use only letters from A to Z, digits and underscores in the name",
     )
 
 
-def foreign(name: object) -> str:
+def describe_non_ascii(name: object) -> str:
     """Describe the first non-ASCII character by its Unicode name, for an error message.
 
     It is empty if all characters are ASCII. Without the Unicode name, people cannot tell a Latin
@@ -78,15 +78,15 @@ def check_alphabet(name: str) -> None:
                 first_alphabet = first_alphabet or alphabet
 
 
-def at_a_glance(name: str) -> str:
+def fold_lookalikes(name: str) -> str:
     """Map names that look alike to one text: lower case, 0 becomes o, and 1 and i become l."""
     return name.lower().translate(_LOOKALIKES)
 
 
-def nearest(name: str, known: Iterable[str]) -> str:
+def suggest_nearest_name(name: str, known: Iterable[str]) -> str:
     """The hint "did you mean ...?" with the most similar known name, or "" if none is similar."""
     import difflib
 
     by_lower = {candidate.lower(): candidate for candidate in known}
-    matches = difflib.get_close_matches(pasted(name).lower(), by_lower, n=1)
+    matches = difflib.get_close_matches(clean_pasted_text(name).lower(), by_lower, n=1)
     return f"did you mean {by_lower[matches[0]]}?" if matches else ""

@@ -21,14 +21,14 @@ _INVISIBLE_CHARACTERS = dict.fromkeys(map(ord, "\ufeff\u200b\u200c\u200d\u2060\u
 """Invisible characters, which come with text that was copied from web pages, PDFs and chats."""
 
 
-def pasted(text: str) -> str:
+def clean_pasted_text(text: str) -> str:
     """Remove invisible characters from a text, and the white space and quotes around it."""
     return text.translate(_INVISIBLE_CHARACTERS).strip().strip(_QUOTES).strip()
 
 
 def joined(text: str) -> str:
-    """As `pasted`, but also remove the white space inside the text, such as line breaks."""
-    return "".join(pasted(text).split())
+    """As `clean_pasted_text`, but also remove the inner white space, such as line breaks."""
+    return "".join(clean_pasted_text(text).split())
 
 
 def txid(text: str) -> Txid:
@@ -41,7 +41,7 @@ def is_txid(text: str) -> bool:
     return _TXID.fullmatch(joined(text)) is not None
 
 
-def outpoint(text: str) -> OutPoint:
+def read_pasted_outpoint(text: str) -> OutPoint:
     """Read an outpoint, `TXID:VOUT`. Raises `InvalidInput`."""
     parsed_txid, vout = _parse_txid_and_vout(text, "TXID:VOUT")
     if vout is None:
@@ -78,7 +78,7 @@ def split_payment_link(link: str) -> tuple[str, list[tuple[str, str]]]:
     return target.strip("/"), parameters  # Windows adds a slash at the end
 
 
-def address(text: str) -> str:
+def read_pasted_address(text: str) -> str:
     """Read an address, or the address in a `bitcoin:` link (BIP 21).
 
     `parse_bip21_amount` reads the link's amount. Raises `InvalidInput` if the link has a `req-`

@@ -22,12 +22,12 @@ from grail.user_input.number_formats import (
     remove_separators,
 )
 from grail.user_input.pasted_text import (
-    address,
+    clean_pasted_text,
     is_payment_link,
-    pasted,
+    read_pasted_address,
     split_payment_link,
 )
-from grail.user_input.short_repr import MAX_PRINTED_BITS, SHOWN, as_given
+from grail.user_input.short_repr import MAX_PRINTED_BITS, SHOWN, format_input
 
 COIN = 100_000_000
 """The number of sats in a bitcoin."""
@@ -44,7 +44,7 @@ SLIPPAGE = 50
 
 TOO_LARGE_HINT = "the number is too large"
 
-_INTEGER_HINT = web_wording.advice(
+_INTEGER_HINT = web_wording.add_web_wording(
     "write it as in 20000: no point, no separator, no quotes",
     web="write a whole number, as in 20000",
 )
@@ -53,7 +53,7 @@ _INTEGER_HINT = web_wording.advice(
 # ------------------------------------------------------------------------------- whole numbers
 
 
-def whole(number: object, unit: str = "sats") -> int:
+def read_integer(number: object, unit: str = "sats") -> int:
     """Convert an integer of any type to `int`, such as numpy's integers or a `Decimal`.
 
     Every amount, rate and number of blocks is checked by this function before anything is paid.
@@ -63,7 +63,7 @@ def whole(number: object, unit: str = "sats") -> int:
     if type(number) is int:  # a test for a protocol is slow
         if number.bit_length() > MAX_PRINTED_BITS // 2:  # a message may show a product of two
             raise InvalidInput(
-                f"got {as_given(number)} {unit}, which is out of range",
+                f"got {format_input(number)} {unit}, which is out of range",
                 hint="check how the number was computed",
             )
         return number
@@ -76,18 +76,18 @@ def whole(number: object, unit: str = "sats") -> int:
     if isinstance(number, Rational) and not isinstance(number, bool) and number.denominator == 1:
         reject_decimal(number, unit)
         return int(number.numerator)
-    message = f"got {as_given(number)}, expected whole {unit}, digits only"
+    message = f"got {format_input(number)}, expected whole {unit}, digits only"
     if isinstance(number, Number) or (isinstance(number, str) and re.search(r"\d", number)):
-        raise InvalidInput(message, hint=advice(number, unit))
+        raise InvalidInput(message, hint=make_number_hint(number, unit))
     if is_max_word(number):
-        raise WrongArguments(message, hint=advice(number))
+        raise WrongArguments(message, hint=make_number_hint(number))
     raise WrongArguments(message, hint="write it as in 20000, and check the order of the arguments")
 
 
 def split_amount(value: object) -> AmountText | None:
     """Split a string such as "1.5 USD". Returns None for a value that is no written amount."""
     if isinstance(value, str):
-        return AmountText.from_text(pasted(value))
+        return AmountText.from_text(clean_pasted_text(value))
     return value if isinstance(value, AmountText) else None
 
 
@@ -102,7 +102,7 @@ def keep_unit[Units: int | None](text: object, units: Units) -> Units | str:
 def split_price(value: object) -> PriceText | None:
     """Split a string such as "1900 USD per ETH". Returns None for any other value."""
     if isinstance(value, str):
-        return PriceText.from_text(pasted(value))
+        return PriceText.from_text(clean_pasted_text(value))
     return value if isinstance(value, PriceText) else None
 
 
@@ -121,14 +121,14 @@ def reject_decimal(number: object, unit: str) -> None:
     """Reject a `Decimal` or a `Fraction` for a token with decimals: it may count whole tokens."""
     if isinstance(number, Decimal | Fraction) and number and unit.startswith("units of "):
         raise InvalidInput(
-            f"got {as_given(number)}, which may count whole tokens or the smallest {unit}",
-            hint=advice(number, unit),
+            f"got {format_input(number)}, which may count whole tokens or the smallest {unit}",
+            hint=make_number_hint(number, unit),
         ).with_code("ambiguous_amount")
 
 
-def limit(number: object, unit: str = "sats") -> int | None:
+def read_optional_limit(number: object, unit: str = "sats") -> int | None:
     """Check an optional limit. Raises `InvalidInput` unless it is None or an integer."""
-    return None if number is None else whole(number, unit)
+    return None if number is None else read_integer(number, unit)
 
 
 def at_least(number: object, unit: str) -> int | None:
@@ -145,7 +145,7 @@ def at_least(number: object, unit: str) -> int | None:
                 hint=_suggest_minimum(number, unit),
             )
         number = math.ceil(number)
-    minimum = limit(number, unit)
+    minimum = read_optional_limit(number, unit)
     return minimum if minimum and minimum > 0 else None
 
 
@@ -162,7 +162,7 @@ def _suggest_minimum(number: float, unit: str) -> str:
     )
 
 
-def advice(number: object, unit: str = "sats") -> str:
+def make_number_hint(number: object, unit: str = "sats") -> str:
     """The hint for an invalid number: what to write instead."""
     if is_max_word(number):
         return (
@@ -172,7 +172,7 @@ def advice(number: object, unit: str = "sats") -> str:
     if unit.startswith("units of "):
         return suggest_token_amount(number, [unit.removeprefix("units of ")])
     hint = _suggest_integer(number, unit)
-    text = pasted(str(number))
+    text = clean_pasted_text(str(number))
     # For a displayed 100.00, "write 100" alone may pay a millionth.
     if unit == "units" and read_typed_number(text):
         return (
@@ -187,7 +187,7 @@ def suggest_token_amount(number: object, names: Sequence[str]) -> str:
 
     It gives both meanings: 100.0 may be a displayed amount, or the units of `balance / 2`.
     """
-    text = pasted(str(number))
+    text = clean_pasted_text(str(number))
     if text.startswith("-") or read_typed_number(text) is None:
         return f'write a number, a space and the token, as in "1.5 {names[0]}"'
     spellings = " or ".join(f'"{remove_ambiguous_comma(text)} {name}"' for name in names)
@@ -198,7 +198,7 @@ def suggest_token_amount(number: object, names: Sequence[str]) -> str:
 
 
 def _suggest_integer(number: object, unit: str) -> str:
-    text = pasted(str(number))
+    text = clean_pasted_text(str(number))
     if plain_digits := remove_separators(text):
         return f"write {plain_digits}"
     if re.fullmatch(r"[1-9]\d{0,2}(?:\.\d{3})+", text) and isinstance(number, str):
@@ -287,16 +287,16 @@ def parse_payment[T](sats: object, to: T | str | None) -> tuple[int, T | str]:
             hint="pass sats and a payee, or a bitcoin: link with an amount",
         )
     if link_amount is None:
-        return whole(sats), to
+        return read_integer(sats), to
     if is_max_word(sats):
         raise InvalidInput(
             f'got "max", expected the {link_amount:,} sats that the link asks for',
             hint="omit the amount; or, to pay everything, pass only the address",
         )
-    if sats is not None and (explicit_amount := whole(sats)) != link_amount:
+    if sats is not None and (explicit_amount := read_integer(sats)) != link_amount:
         raise InvalidInput(
             f"got {explicit_amount:,} sats, "
             f"expected the {link_amount:,} sats that the link asks for",
             hint="omit the amount; or, to pay another amount, pass only the address",
         )
-    return link_amount, address(str(to))
+    return link_amount, read_pasted_address(str(to))

@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 from grail.errors import InvalidInput
 from grail.user_input.pasted_text import joined
-from grail.user_input.short_repr import SHOWN, as_given
+from grail.user_input.short_repr import SHOWN, format_input
 from grail.user_input.text_files import decode_text
 
 
@@ -20,7 +20,8 @@ def decode_json_file(raw: bytes, parse_float: Callable[[str], object] = float) -
         if len(mapping := dict(pairs)) < len(pairs):
             [(key, _)] = Counter(key for key, _ in pairs).most_common(1)
             raise InvalidInput(
-                f"a JSON object has a duplicate key: {as_given(key)}", hint="delete one of the two"
+                f"a JSON object has a duplicate key: {format_input(key)}",
+                hint="delete one of the two",
             )
         return mapping
 

@@ -37,6 +37,6 @@ class _ShortRepr(reprlib.Repr):
         return super().repr_instance(value, level)
 
 
-def as_given(value: object, most: int = SHOWN) -> str:
+def format_input(value: object, most: int = SHOWN) -> str:
     """Return a truncated `repr` of the user's raw input, for an error message."""
     return _ShortRepr().repr(value)[:most]

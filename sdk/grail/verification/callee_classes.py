@@ -11,7 +11,7 @@ from grail.contract.app_class.interfaces.signatures import ActionSignature, get_
 from grail.contract.datatypes.composites.enums import Choice
 from grail.contract.datatypes.declarations.app_values import AppId
 from grail.contract.execution.plain.around import InterfaceCall, InterfaceReply
-from grail.contract.language.public_names import EXPORTED_TYPE_NAMES, type_name
+from grail.contract.language.public_names import EXPORTED_TYPE_NAMES, get_public_type_name
 from grail.verification.paths import Unreadable
 
 
@@ -103,7 +103,7 @@ class CalleeWriter:
             return self._writer.format_class(type_.OF)
         if issubclass(type_, Choice):
             return self._writer.format_class(type_.ENUM)
-        name = type_name(type_)
+        name = get_public_type_name(type_)
         if name in {"bool", "str"}:
             return name
         if name not in EXPORTED_TYPE_NAMES:

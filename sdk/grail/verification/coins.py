@@ -53,7 +53,7 @@ class SymbolicListField(Modelled):
         get_current_run().references.write(place, value)
         if self._source is not None:
             self._source[index] = value
-            if numbers.number(key).kind is not numbers.NumberKind.PLAIN:
+            if numbers.convert_to_num(key).kind is not numbers.NumberKind.PLAIN:
                 self._source[:] = self.stream()
 
     def stream(self) -> Iterator[Any]:

@@ -10,10 +10,10 @@ from grail.contract.app_class.utxo_classes import SATS
 from grail.contract.datatypes.values import NOBODY
 from grail.verification import loops, numbers
 from grail.verification.numbers import Cond, Num
-from grail.verification.paths import Refused, Unreadable, check_owned, decide, mark_owned
+from grail.verification.paths import Refused, Unreadable, check_owned, decide_branch, mark_owned
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term
-from grail.verification.values import Modelled, SymbolicId, equals, is_constant, is_sequence
+from grail.verification.values import Modelled, SymbolicId, build_equality, is_constant, is_sequence
 
 
 def resolve_index(index: object, count: int) -> int:
@@ -22,7 +22,7 @@ def resolve_index(index: object, count: int) -> int:
     start = int(max(-count, min(term.low, count)))
     stop = int(min(count, term.high + 1))
     for candidate in range(start, stop):
-        if decide(t.equal(term, t.integer(candidate))):
+        if decide_branch(t.equal(term, t.integer(candidate))):
             return candidate % count
     raise Refused
 
@@ -38,7 +38,7 @@ def _resolve_end(end: object, count: int) -> object:
     term = numbers.peek_number(end).term
     # Python treats all ends beyond one side of the sequence alike.
     for candidate in range(-count - 1, count):
-        if candidate >= term.low and decide(t.at_most(term, t.integer(candidate))):
+        if candidate >= term.low and decide_branch(t.at_most(term, t.integer(candidate))):
             return candidate
     return count
 
@@ -76,12 +76,14 @@ class SymbolicSequence(Modelled):
 
     def do_index(self, value: object, /) -> int:
         for index, item in enumerate(loops.iter_items(self._items)):
-            if decide(equals(item, value)):
+            if decide_branch(build_equality(item, value)):
                 return index
         raise Refused
 
     def do_count(self, value: object, /) -> Num:
-        return loops.sum_of(Cond(equals(item, value)) for item in loops.iter_items(self._items))
+        return loops.sum_of(
+            Cond(build_equality(item, value)) for item in loops.iter_items(self._items)
+        )
 
     def do_append(self, value: object, /) -> None:
         self._get_mutable_items().append(value)
@@ -114,7 +116,9 @@ def _check_key(key: object) -> None:
 
 
 def _keys_equal(left: object, right: object) -> Term:
-    return t.boolean(left is right) if left is SATS or right is SATS else equals(left, right)
+    return (
+        t.boolean(left is right) if left is SATS or right is SATS else build_equality(left, right)
+    )
 
 
 class SymbolicSet(Modelled):
@@ -129,7 +133,7 @@ class SymbolicSet(Modelled):
         """Branch on where a key is."""
         _check_key(key)
         for index, candidate in enumerate(loops.iter_items(self.keys)):
-            if decide(_keys_equal(candidate, key)):
+            if decide_branch(_keys_equal(candidate, key)):
                 return index
         return None
 

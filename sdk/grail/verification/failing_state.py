@@ -7,7 +7,7 @@ from contextlib import suppress
 from enum import Enum
 from typing import Any, NamedTuple
 
-from grail.contract.app_class.utxo_classes import several_of
+from grail.contract.app_class.utxo_classes import get_list_fields
 from grail.contract.audit.leaf_classes import get_leaf_classes
 from grail.contract.datatypes import values
 from grail.contract.datatypes.composites.enums import Choice
@@ -102,7 +102,7 @@ def _list_leaves(types: Iterable[Any]) -> list[Any]:
 def _list_paths(coin_class: Any, types: Mapping[str, Any]) -> list[str]:
     """Return how an author reads each leaf of a coin's fields, such as `.votes[1]`."""
     items = {}
-    for name, list_field in several_of(coin_class).items():
+    for name, list_field in get_list_fields(coin_class).items():
         for index, item in enumerate(list_field.names):
             items[item] = f"{name}[{index}]"
     paths: list[str] = []

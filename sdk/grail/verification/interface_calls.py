@@ -17,7 +17,7 @@ from grail.verification.paths import Unreadable, current, require_fact
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
 from grail.verification.stored import AMOUNTS
-from grail.verification.values import Builtin, Modelled, SymbolicId, id_term
+from grail.verification.values import Builtin, Modelled, SymbolicId, make_id_term
 
 _SIGNED_AMOUNTS = range(-AMOUNTS[-1], AMOUNTS.stop)
 
@@ -86,10 +86,10 @@ class SymbolicInterfaceCall(Modelled):
         for token, gain in zip(self.tokens, self.reply.gains, strict=True):
             if token is SATS:
                 asset = "SATS"
-            elif id_term(Token, token) is self.app.term:
+            elif make_id_term(Token, token) is self.app.term:
                 asset = f"{callee}.token"
             else:
-                asset = name_term(id_term(Token, token), "a token")
+                asset = name_term(make_id_term(Token, token), "a token")
             yield gain, f"{label} gives, of {asset}"
         results = [term for row in self.reply.results for term in row]
         for index, result in enumerate(results):
@@ -99,7 +99,7 @@ class SymbolicInterfaceCall(Modelled):
 def _are_tokens_equal(first: object, second: object) -> Term:
     if first is SATS or second is SATS:
         return t.boolean(first is second)
-    return t.equal(id_term(Token, first), id_term(Token, second))
+    return t.equal(make_id_term(Token, first), make_id_term(Token, second))
 
 
 def get_app_attribute(app: SymbolicId, name: str) -> SymbolicId | Builtin:

@@ -15,7 +15,7 @@ from grail.verification.numbers import Num, NumberKind
 from grail.verification.paths import Unreadable
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
-from grail.verification.values import Modelled, equals, is_sequence
+from grail.verification.values import Modelled, build_equality, is_sequence
 
 
 @dataclass(eq=False)
@@ -128,7 +128,7 @@ def sum_of(items: Iterable[Any]) -> Num:
 
 def has_item(items: Iterable[Any], value: object) -> Term:
     """Return whether a stream has an equal item."""
-    return t.not_(all_of(lambda item: t.not_(equals(item, value)), items))
+    return t.not_(all_of(lambda item: t.not_(build_equality(item, value)), items))
 
 
 class Bag(Modelled):

@@ -23,11 +23,11 @@ from grail.contract.datatypes.values import Number, Owner, Token
 from grail.contract.execution.plain.coins import encode_field_value
 from grail.verification import reach, stored
 from grail.verification.numbers import check_ordinary
-from grail.verification.paths import Refused, Unreadable, current, decide
+from grail.verification.paths import Refused, Unreadable, current, decide_branch
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
 from grail.verification.stored import AMOUNTS, RecordReferences, SymbolicTable
-from grail.verification.values import id_term
+from grail.verification.values import make_id_term
 
 GOT = "step.has_got"
 """The name of the table with what each owner has got so far."""
@@ -182,10 +182,10 @@ class Model:
         if layout.holds_own or layout.is_open or current().in_invariant:
             places.append((0, self.chain.token))
         for index, candidate in places:
-            if decide(t.equal(id_term(Token, token), t.integer(candidate))):
+            if decide_branch(t.equal(make_id_term(Token, token), t.integer(candidate))):
                 return index
         if layout.is_open:
-            return id_term(Token, token)
+            return make_id_term(Token, token)
         if layout.any_token:  # the app may accept it
             raise Unreadable("a token that no field names")
         raise Refused

@@ -16,7 +16,7 @@ def reveal(value: object) -> object:
     if current().in_invariant or isinstance(value, SymbolicId | Enum | Digest | str | bytes):
         return value
     if isinstance(value, numbers.Cond | bool):
-        return numbers.Cond(numbers.condition(value), is_plain=False)
+        return numbers.Cond(numbers.convert_to_term(value), is_plain=False)
     if not numbers.is_number(value):
         raise Unreadable("reveal() of this value")
     return numbers.where(t.TRUE, value, value)

@@ -28,11 +28,11 @@ from grail.verification.model import (
 )
 from grail.verification.numbers import Cond, Num, NumberKind
 from grail.verification.operators import as_plain
-from grail.verification.paths import Unreadable, decide
+from grail.verification.paths import Unreadable, decide_branch
 from grail.verification.results import translate_result
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
-from grail.verification.values import Modelled, Namespace, StepArguments, SymbolicId, id_term
+from grail.verification.values import Modelled, Namespace, StepArguments, SymbolicId, make_id_term
 
 
 def _to_plain_numbers(row: Sequence[Term]) -> tuple[Num, ...]:
@@ -72,7 +72,7 @@ class StateOnly(Modelled):
     def do_has_got(self, who: object) -> tuple[Num, ...]:
         table = self.now.tables[GOT]
         return _to_plain_numbers(
-            table.missing if who is None else table.row((id_term(Owner, who),))[1:]
+            table.missing if who is None else table.row((make_id_term(Owner, who),))[1:]
         )
 
 
@@ -156,7 +156,7 @@ class SymbolicStep(StateOnly):
         prices = []
         for parameter, rows in self._list_price_parameters():
             _, (signed_at,), (oracle,) = rows
-            if decide(t.at_most(self.block, t.add(signed_at, max_age))):
+            if decide_branch(t.at_most(self.block, t.add(signed_at, max_age))):
                 # The audit may or may not trust any other key, so such a price proves nothing.
                 is_trusted = (t.equal(oracle, key) for key in self._list_trusted_oracles())
                 paths.require_fact(t.or_(*is_trusted))
@@ -170,7 +170,7 @@ class SymbolicStep(StateOnly):
         return _OutdatedPrice() if self._list_price_parameters() else _MissingPrice()
 
     def do_flows(self, who: object) -> tuple[Num, ...]:
-        owner = None if who is None else id_term(Owner, who)
+        owner = None if who is None else make_id_term(Owner, who)
         tx = self._call
         return _to_plain_numbers(
             tx.flows(owner) if tx and owner else get_current_run().model.zero_amounts
@@ -178,7 +178,7 @@ class SymbolicStep(StateOnly):
 
     def do_gets(self, who: object, token: object) -> Num:
         key = get_current_run().model.resolve_token_key(token)
-        owner = None if who is None else id_term(Owner, who)
+        owner = None if who is None else make_id_term(Owner, who)
         tx = self._call
         return Num(tx.compute_flow(owner, key) if tx and owner else t.ZERO, NumberKind.PLAIN)
 
@@ -225,7 +225,11 @@ class SymbolicStep(StateOnly):
             return t.or_(*(each.tables[number].has(key) for each in states))
 
         def side(state: SymbolicState, key: Terms) -> SymbolicCoin | None:
-            return self._coin(state, number, key) if decide(state.tables[number].has(key)) else None
+            return (
+                self._coin(state, number, key)
+                if decide_branch(state.tables[number].has(key))
+                else None
+            )
 
         sorts = self.was.tables[number].sorts
         return loops.Bag(
@@ -258,7 +262,7 @@ def _list_oracle_keys(coins: Sequence[CoinRecord]) -> list[Term]:
 def _convert_event_value(value: object) -> Any:
     if type(value) not in {Num, Cond, SymbolicId, int, bool} and value is not NOBODY:
         raise Unreadable("this value of an event")
-    return as_plain(numbers.number(value) if type(value) is int else value)
+    return as_plain(numbers.convert_to_num(value) if type(value) is int else value)
 
 
 def list_invariant_paths(

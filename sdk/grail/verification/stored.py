@@ -24,13 +24,13 @@ from grail.verification.paths import (
     Unreadable,
     check_owned,
     current,
-    decide,
+    decide_branch,
     mark_owned,
     require_fact,
 )
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
-from grail.verification.values import SymbolicId, id_term
+from grail.verification.values import SymbolicId, make_id_term
 
 AMOUNTS = range(1 << 64)
 HEIGHTS = range(1 << 32)
@@ -95,13 +95,13 @@ def decode_value(type_: Any, row: Terms) -> Any:
     if issubclass(type_, Packed):
         types = list(type_.PARTS.values())
         if type_.RECORD is None:
-            return decode_value(types[1], row[1:]) if decide(t.equal(first, t.ONE)) else None
+            return decode_value(types[1], row[1:]) if decide_branch(t.equal(first, t.ONE)) else None
         parts = map(decode_value, types, split(types, row))
         return build_record(type_.RECORD, dict(zip(type_.PARTS, parts, strict=True)))
     if issubclass(type_, Choice):
         *others, last = type_.stored_numbers()
         index = next(
-            (number for number in others if decide(t.equal(first, t.integer(number)))), last
+            (number for number in others if decide_branch(t.equal(first, t.integer(number)))), last
         )
         return type_.member_at(index)
     if type_ is values.Condition:
@@ -127,10 +127,10 @@ def encode_value(type_: Any, value: Any) -> Terms:
             raise Unreadable(f"this value as a {type_.ENUM.__name__}")
         return (t.integer(type_.number_of(value)),)
     if type_ is values.Condition:
-        return (t.bit(numbers.condition(value)),)
+        return (t.bit(numbers.convert_to_term(value)),)
     if issubclass(type_, values.Number):
         return (numbers.fit_to_range(type_.RANGE, value).term,)
-    term = id_term(type_, value)
+    term = make_id_term(type_, value)
     if issubclass(type_, values.Text) and getattr(value, "type", None) is not type_:
         require_fact(t.less(term, t.integer(1 << 8 * getattr(type_, "SIZE", MAX_TEXT))))
     return (term,)
@@ -220,7 +220,9 @@ class RecordReferences:
 
     def _find(self, place: StorageSlot) -> int | None:
         for index, (other, _) in enumerate(self._places):
-            if other.container == place.container and decide(t.rows_equal(other.key, place.key)):
+            if other.container == place.container and decide_branch(
+                t.rows_equal(other.key, place.key)
+            ):
                 return index
         return None
 

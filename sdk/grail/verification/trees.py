@@ -34,7 +34,7 @@ def read_function_source(function: FunctionType, app: type) -> FunctionSource:
     tree = source.parse_function(function)
     if not isinstance(tree, Definition):
         error = Unreadable(f"{code.co_name}, because its source is missing or has been edited")
-        error.place = location.place(code.co_filename, code.co_firstlineno)
+        error.place = location.format_location(code.co_filename, code.co_firstlineno)
         raise error
     return FunctionSource(function, tree, printing.find_skipped_nodes(function, tree))
 

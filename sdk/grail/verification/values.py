@@ -17,7 +17,7 @@ from grail.contract.datatypes.bytes32.traced import Bytes32
 from grail.contract.datatypes.declarations.app_values import AppId
 from grail.contract.datatypes.maps.hashes import Hash, Note
 from grail.contract.datatypes.values import NOBODY, Owner, Text
-from grail.contract.language.texts import MAX_LONG_TEXT, text_number
+from grail.contract.language.texts import MAX_LONG_TEXT, encode_text_as_number
 from grail.runtime.code_origin import (
     Origin,
     find_origin,
@@ -29,7 +29,7 @@ from grail.verification.paths import (
     Unreadable,
     check_not_copied,
     current,
-    decide,
+    decide_branch,
     require_fact,
 )
 from grail.verification.smt import terms as t
@@ -170,7 +170,7 @@ def get_field_values(record: Any) -> dict[str, Any]:
     return {field.name: getattr(record, field.name) for field in dataclasses.fields(record)}
 
 
-def id_term(type_: type, value: object) -> Term:
+def make_id_term(type_: type, value: object) -> Term:
     """Return the number of an id of this type, or of a constant that stands for one."""
     if type_ is Note:
         raise Unreadable("a note outside of a hash")
@@ -187,7 +187,7 @@ def id_term(type_: type, value: object) -> Term:
     if type_ is Owner and (value is NOBODY or isinstance(value, Modelled)):
         return value.as_owner() if isinstance(value, Modelled) else t.ZERO
     if is_text and (type(value) is str or type(value) is ActionName):
-        return t.integer(text_number(value, MAX_LONG_TEXT))
+        return t.integer(encode_text_as_number(value, MAX_LONG_TEXT))
     if type_ is Bytes32 and type(value) is bytes and len(value) == 32:
         return t.integer(int.from_bytes(value))
     if type_ is Hash and (type(value) is Digest or (type(value) is int and not value)):
@@ -214,10 +214,10 @@ def truth(value: Any) -> Term:
 
 def is_true(value: object) -> bool:
     """Branch on a value, as `if` does."""
-    return decide(truth(value))
+    return decide_branch(truth(value))
 
 
-def equals(a: Any, b: Any) -> Term:
+def build_equality(a: Any, b: Any) -> Term:
     """Return `a == b`, as a container compares its items."""
     if is_constant(a) and is_constant(b):
         if type(a) is float or type(b) is float:  # in a list, NaN equals itself
@@ -232,14 +232,14 @@ def equals(a: Any, b: Any) -> Term:
             return t.FALSE
         if (isinstance(one, SymbolicId) or one is NOBODY) and other is not None:
             type_ = one.type if isinstance(one, SymbolicId) else Owner
-            return t.equal(id_term(type_, one), id_term(type_, other))
+            return t.equal(make_id_term(type_, one), make_id_term(type_, other))
     if isinstance(a, Modelled):
         return a.compare("eq", b)
     if is_sequence(a) and is_sequence(b):
         is_alike = isinstance(a, list) == isinstance(b, list) and len(a) == len(b)
-        return t.and_(*map(equals, a, b)) if is_alike else t.FALSE
+        return t.and_(*map(build_equality, a, b)) if is_alike else t.FALSE
     if is_dataclass(a) and type(a) is type(b) and "__eq__" in vars(type(a)):
         check_not_copied(type(a), "`==`")
         names = [field.name for field in dataclasses.fields(a) if field.compare]
-        return t.and_(*(equals(getattr(a, name), getattr(b, name)) for name in names))
+        return t.and_(*(build_equality(getattr(a, name), getattr(b, name)) for name in names))
     raise Unreadable("a comparison of these two types")

@@ -9,7 +9,7 @@ from typing import Any
 
 import anyio
 
-from grail.display import Cell, Html, Id, Renderable, picture, tag
+from grail.display import Cell, Html, Id, Renderable, render_picture, tag
 from grail.errors import InvalidInput, NotOnThisNetwork, Unavailable
 from grail.payments.session import Session
 from grail.payments.signing import TAKEOVER_PAUSE, TAKEOVER_SECONDS
@@ -78,7 +78,7 @@ class OperatorAttestation(Renderable):
         ]
         for index, (title, detail) in enumerate(facts):
             parts += _draw_box(1 + 224 * index, 89, title, detail, "var(--good)")
-        return picture(600, 140, "the chain of trust from the root to the document", *parts)
+        return render_picture(600, 140, "the chain of trust from the root to the document", *parts)
 
 
 def _draw_box(x: int, y: int, title: str, detail: str, colour: str = "var(--soft)") -> list[Html]:

@@ -13,7 +13,7 @@ from typing import Any
 
 from grail.bitcoin import addresses
 from grail.client.chain.find_app import find_app
-from grail.display import Cell, Table, frame, unit
+from grail.display import Cell, Table, get_unit_label, make_frame
 from grail.display.amounts import Denominations
 from grail.draft.draft import CARRIER
 from grail.errors import GrailError, InvalidInput
@@ -68,7 +68,7 @@ class ProofView(Table):
 
     def to_frame(self) -> Any:
         """The `facts` as a pandas DataFrame. Raises `Unavailable` if pandas is not installed."""
-        return frame(self._head(), self._list_fact_rows())
+        return make_frame(self._head(), self._list_fact_rows())
 
     def _list_fact_rows(self) -> Sequence[Sequence[Cell]]:
         return [(label, *values) for label, values in self.facts.items()]
@@ -294,7 +294,7 @@ class Words:
 
     def _format_unit(self, ref: AppRef) -> str:
         decimals = {self._format_token(token): n for token, n in self._labels.decimals.items()}
-        return unit(Denominations(decimals).of(self._format_token_ref(ref)))
+        return get_unit_label(Denominations(decimals).of(self._format_token_ref(ref)))
 
     def _format_token_ref(self, ref: AppRef) -> str:
         if isinstance(ref, FieldRef):

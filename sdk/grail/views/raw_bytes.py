@@ -11,7 +11,7 @@ from grail.bitcoin.network import Chain
 from grail.bitcoin.script import Op, ScriptType, classify
 from grail.bitcoin.tx import LOCKTIME_THRESHOLD, Tx
 from grail.codec import compact_size
-from grail.display import Cell, Html, Renderable, amount, tag
+from grail.display import Cell, Html, Renderable, format_amount, tag
 from grail.errors import InvalidInput
 
 FORM = "form"
@@ -72,7 +72,7 @@ def parts_of(tx: Tx, chain: Chain) -> Iterator[Part]:
         yield Part(FORM, sequence, f"{rbf_phrase} be replaced by one with a higher fee")
     yield Part(FORM, compact_size(len(tx.outputs)), f"outputs: {len(tx.outputs)}")
     for txout in tx.outputs:
-        yield Part(AMOUNT, txout.sats.to_bytes(8, "little"), amount(txout.sats))
+        yield Part(AMOUNT, txout.sats.to_bytes(8, "little"), format_amount(txout.sats))
         script = compact_size(len(txout.script)) + txout.script
         yield Part(OWNER, script, script_in_words(txout.script, chain))
     if has_witness:

@@ -11,7 +11,7 @@ import math
 from dataclasses import dataclass
 from itertools import combinations
 
-from grail.display import Html, page, picture, tag
+from grail.display import Html, page, render_picture, tag
 from grail.markup import card
 from grail.views.roster_view import Member, RosterView, Standing, format_standing, said_of, standing
 
@@ -100,7 +100,7 @@ class NetworkGraph:
                 parts.append(tag("line", **ends, stroke="var(--info)", opacity=0.4))
         for member in seats:
             parts += _draw_member(member, *positions[member.name])
-        return picture(WIDTH, HEIGHT, str(self), *parts)
+        return render_picture(WIDTH, HEIGHT, str(self), *parts)
 
 
 def _draw_member(member: Member, x: float, y: float) -> list[Html]:

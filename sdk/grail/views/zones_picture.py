@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from grail.display import Html, picture, tag
+from grail.display import Html, render_picture, tag
 from grail.views.pool_curve import path, text
 from grail.views.replicas import OperatorCluster, ReplicaState, list_zones
 
@@ -52,7 +52,7 @@ def draw_zones(clusters: Sequence[OperatorCluster], quorum: int) -> Html:
         states = [f"{replica.state} in {replica.zone or '?'}" for replica in cluster.replicas]
         descriptions.append(f"{cluster.name}: {', '.join(states)}")
     width = max(zones_right + STATUS_WIDTH, 480)  # notebooks stretch a narrower picture
-    return picture(width, ZONES_TOP + zone_height + 2, "; ".join(descriptions), *parts)
+    return render_picture(width, ZONES_TOP + zone_height + 2, "; ".join(descriptions), *parts)
 
 
 def _draw_quorum_bar(clusters: Sequence[OperatorCluster], quorum: int) -> list[Html]:

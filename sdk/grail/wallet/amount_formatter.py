@@ -24,8 +24,8 @@ from grail.display.amounts import (
     Denomination,
     Denominations,
     PriceScale,
-    amount,
-    amount_or_no_limit,
+    format_amount,
+    format_amount_or_no_limit,
 )
 from grail.markup import NumberText
 from grail.wallet.named_values import TokenName, label_owner
@@ -67,7 +67,7 @@ class FormattedAmount(NumberText):
 
     @staticmethod
     def _format(units: int, token: Denomination) -> str:
-        return amount(units, token)
+        return format_amount(units, token)
 
     def __reduce__(self) -> tuple[Any, ...]:
         return type(self), (self.units, self.token)
@@ -81,7 +81,7 @@ class FormattedNoLimit(FormattedAmount):
 
     @staticmethod
     def _format(units: int, token: Denomination) -> str:
-        return amount_or_no_limit(units, token)
+        return format_amount_or_no_limit(units, token)
 
 
 class FormattedPrice(NumberText):

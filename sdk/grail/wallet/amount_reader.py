@@ -33,12 +33,12 @@ from grail.user_input.amount_parser import (
 from grail.user_input.amount_text import AmountText
 from grail.user_input.number_formats import remove_ambiguous_comma
 from grail.user_input.quantities import (
-    advice,
+    make_number_hint,
+    read_integer,
     split_amount,
     suggest_token_amount,
-    whole,
 )
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.wallet.names import Labels
 
 Asset = App | None
@@ -117,7 +117,7 @@ def convert_amount[T](labels: Labels, value: T, asset: Asset) -> T | int:
 def read_units(labels: Labels, value: object, asset: Asset) -> int:
     """Read an integer, or an amount such as "1.5 USD", of `asset`. Raises `InvalidInput`."""
     unit = "sats" if asset is None else labels.format_unit(asset)
-    return whole(convert_amount(labels, value, asset), unit)
+    return read_integer(convert_amount(labels, value, asset), unit)
 
 
 def reject_missing_unit(labels: Labels, value: object, tokens: Iterable[App]) -> None:
@@ -125,7 +125,7 @@ def reject_missing_unit(labels: Labels, value: object, tokens: Iterable[App]) ->
     if not isinstance(value, str | float) or split_amount(value):
         return
     try:
-        whole(value, "units")
+        read_integer(value, "units")
     except InvalidInput as exc:
         exc.hint = _suggest_scaled_amount(labels, value, tokens) or exc.hint
         raise
@@ -134,7 +134,7 @@ def reject_missing_unit(labels: Labels, value: object, tokens: Iterable[App]) ->
 def suggest_amount(labels: Labels, number: object, assets: Collection[Asset]) -> str:
     """Return the hint for a number that is no integer, and that names none of these assets."""
     unit = "sats" if [*assets] in ([None], [labels.zkbtc]) else "units"
-    return _suggest_scaled_amount(labels, number, assets) or advice(number, unit)
+    return _suggest_scaled_amount(labels, number, assets) or make_number_hint(number, unit)
 
 
 def _suggest_scaled_amount(labels: Labels, number: object, assets: Iterable[Asset]) -> str:
@@ -184,7 +184,7 @@ def parse_exchange_rate(labels: Labels, text: str, sold: App, bought: App) -> Fr
     price = parse_exact_price(text, PriceScale(base_denomination, quote.denomination))
     if quote.token is None or price <= 0:
         raise InvalidInput(
-            f"got {as_given(text)}, expected a price above 0 that names its token",
+            f"got {format_input(text)}, expected a price above 0 that names its token",
             hint=PRICE_HINT,
         )
     return price if base == sold else 1 / price
@@ -212,7 +212,7 @@ def _resolve_base(labels: Labels, text: str, expected: App | None) -> tuple[App,
 
 def _reject_token_pair(text: str) -> NoReturn:
     raise InvalidInput(
-        f"got {as_given(text)}, expected a price with two different tokens", hint=PRICE_HINT
+        f"got {format_input(text)}, expected a price with two different tokens", hint=PRICE_HINT
     )
 
 

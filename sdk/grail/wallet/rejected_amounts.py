@@ -13,7 +13,7 @@ from grail.contract.compiled.description import CoinClass, Description, Method
 from grail.contract.datatypes.abi.scalars import APP, TOKEN, Integer
 from grail.contract.datatypes.abi.types import Leaf, Scalar, join_path
 from grail.contract.language.failed_operation import IN_MAIN_UTXO, MINUS, FailedOperation
-from grail.display.amounts import NO_LIMIT_TEXT, Denomination, PriceScale, amount_or_no_limit
+from grail.display.amounts import NO_LIMIT_TEXT, Denomination, PriceScale, format_amount_or_no_limit
 from grail.errors import Unsatisfied, escaped
 from grail.wallet.amount_formatter import SHARES, AmountFormatter
 from grail.wallet.named_values import TokenName
@@ -79,7 +79,7 @@ class CallAmounts:
                 match self._find_meaning(root, leaves, name):
                     case (Denomination() as token,) if token.decimals:
                         units = type_.to_python(leaves[name].number or 0)
-                        yield name, amount_or_no_limit(units, token)
+                        yield name, format_amount_or_no_limit(units, token)
 
     def _add_operation(self, error: Unsatisfied, operation: FailedOperation) -> None:
         if text := self._describe_prices(operation):
@@ -93,8 +93,8 @@ class CallAmounts:
             case [Denomination() as left], [Denomination() as right] if (
                 left.decimals or right.decimals
             ):
-                left_text = amount_or_no_limit(operation.left.value, left)
-                right_text = amount_or_no_limit(operation.right.value, right)
+                left_text = format_amount_or_no_limit(operation.left.value, left)
+                right_text = format_amount_or_no_limit(operation.right.value, right)
                 text = escaped(operation.describe(left_text, right_text))
                 if text not in str(error):
                     vars(error)[_AMOUNT_HINT] = text

@@ -9,7 +9,7 @@ __lazy_modules__ = NON_STANDARD_MODULES
 from collections.abc import Iterable
 
 from grail.types import OutPoint
-from grail.wallet.coins import Coin, plain
+from grail.wallet.coins import Coin, list_plain_coins
 from grail.wallet.ledger import Ledger
 
 
@@ -25,7 +25,9 @@ class Shortlist:
 
     def fill(self, coins: Iterable[Coin]) -> None:
         """Replace the list by the confirmed coins without charms among `coins`."""
-        self._left = [coin.outpoint for coin in reversed(plain(coins)) if coin.height is not None]
+        self._left = [
+            coin.outpoint for coin in reversed(list_plain_coins(coins)) if coin.height is not None
+        ]
 
     def largest(self, ledger: Ledger) -> list[OutPoint]:
         """The largest listed coin that is still unspent; an empty list if there is none."""

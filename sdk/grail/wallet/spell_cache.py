@@ -18,7 +18,7 @@ from pathlib import Path
 
 from grail import codec
 from grail.bitcoin.network import Network
-from grail.contract.circuits.compiler import compiler_digest
+from grail.contract.circuits.compiler import compute_compiler_digest
 from grail.contract.circuits.key_cache import Cache
 from grail.errors import InvalidInput, Unavailable
 from grail.protocol.charms.app import canonical
@@ -28,7 +28,7 @@ from grail.protocol.charms.roster_record import roster_state
 from grail.protocol.charms.rule import SpellRule
 from grail.protocol.charms.rules import RULES
 from grail.protocol.charms.spell_rules import bundle_mismatch
-from grail.storage.private_files import cache_root, private_folder
+from grail.storage.private_files import cache_root, ensure_private_folder
 from grail.storage.sdk_files import has_changed_since_import
 from grail.zk import groth16
 
@@ -113,7 +113,7 @@ def open_spell_cache(network: Network) -> SpellCache | None:
     Returns None if it can have no private folder, or if the code changed while this process ran.
     """
     try:
-        folder = private_folder(cache_root() / "spells")
+        folder = ensure_private_folder(cache_root() / "spells")
         code_digest = _hash_code()
         if _has_code_changed():  # after hashing, so that a change in between is noticed
             return None
@@ -160,7 +160,9 @@ def _has_code_changed() -> bool:
 
 
 def _hash_code() -> bytes:
-    hasher = hashlib.sha256(compiler_digest())  # it covers the Rust extension and Python's version
+    hasher = hashlib.sha256(
+        compute_compiler_digest()
+    )  # it covers the Rust extension and Python's version
     for path in _list_sources():
         hasher.update(hashlib.sha256(path.read_bytes()).digest())
     return hasher.digest()

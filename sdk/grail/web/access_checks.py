@@ -17,8 +17,8 @@ from starlette.responses import RedirectResponse, Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from grail.errors import InvalidInput
-from grail.user_input.pasted_text import pasted
-from grail.user_input.short_repr import as_given
+from grail.user_input.pasted_text import clean_pasted_text
+from grail.user_input.short_repr import format_input
 from grail.web import api
 from grail.web.codespace import Codespace
 from grail.web.rejection_page import REJECTION_STYLE_HASH, make_rejection_page
@@ -64,10 +64,12 @@ def normalize_origins(raw_origins: Iterable[str] | str) -> frozenset[str]:
     """The origins as browsers send them. Raises `InvalidInput` for patterns, paths and `null`."""
     origins = set[str]()
     for origin in [raw_origins] if isinstance(raw_origins, str) else raw_origins:
-        match = ORIGIN.fullmatch(pasted(origin).lower()) if isinstance(origin, str) else None
+        match = (
+            ORIGIN.fullmatch(clean_pasted_text(origin).lower()) if isinstance(origin, str) else None
+        )
         if match is None or int(match[3] or 0) > 65_535:
             raise InvalidInput(
-                f"got the origin {as_given(origin)}, expected a scheme, a host and a port",
+                f"got the origin {format_input(origin)}, expected a scheme, a host and a port",
                 hint="write it as http://localhost:5173, without a path and without *",
             )
         scheme, host, port = match.groups()

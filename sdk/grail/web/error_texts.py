@@ -13,7 +13,7 @@ from typing import Final
 
 from msgspec import Struct, structs
 
-from grail.display import amount
+from grail.display import format_amount
 from grail.display.amounts import BTC, NO_DECIMALS, UNITS_NOTE, Denomination, has_units_hint
 from grail.display.key_figures import abbreviate_hashes, abbreviate_token, format_field_label
 from grail.errors import (
@@ -32,7 +32,7 @@ from grail.wallet.coins import Balance, Coin
 from grail.wallet.names import Labels
 from grail.wallet.rejected_amounts import get_amount_hint
 from grail.web.hints import omit_code, select_page_hint
-from grail.zk.location import place
+from grail.zk.location import format_location
 from grail.zk.refusal_kinds import is_price_age_message
 
 SOURCE_ATTRIBUTE: Final = "app_source"
@@ -47,7 +47,7 @@ _RULE_TITLE = "Rejected by a rule of the app"
 _PREVIEW_AGAIN = "check the new preview, and send it if you accept it"
 
 _SOURCE_LOCATION = re.compile(r"(?:[\w.-]+\.py:|Cell In\[\d+\], line )\d+: ")
-"""Finds a result of `grail.zk.location.place` before a rule's message."""
+"""Finds a result of `grail.zk.location.format_location` before a rule's message."""
 
 _ZERO_RESULT = ": got 0, expected other than 0"
 """The end of a quote's rejection if an amount has been rounded down to nothing."""
@@ -108,7 +108,7 @@ class Reader:
 
     def format_amount(self, units: int | str, token: str) -> str:
         """Format smallest units as the reader's view counts them."""
-        return amount(int(units), self.get_unit(token))
+        return format_amount(int(units), self.get_unit(token))
 
     def format_coins(self, coins: Iterable[Coin]) -> str:
         """Format the tokens and the spendable sats of some coins."""
@@ -207,7 +207,7 @@ def _describe_rejection(
     if not reader.is_visitor:
         return structs.replace(text, title=_RULE_TITLE)
     amounts = get_amount_hint(rejection)
-    message = str(rejection).removeprefix(f"{place(rejection.file, rejection.line)}: ")
+    message = str(rejection).removeprefix(f"{format_location(rejection.file, rejection.line)}: ")
     hint = ""
     if rejection.error_code == "underflow":
         message = "This takes more than is available"
@@ -237,7 +237,7 @@ def _describe_shortfall(error: GrailError, reader: Reader, text: ErrorText) -> E
     elif error.missing is None:
         message = "The wallet can spend no sats for the miners' fee."
     else:
-        message = f"This needs {amount(error.missing)} more, including the miners' fee."
+        message = f"This needs {format_amount(error.missing)} more, including the miners' fee."
     if unconfirmed:
         message += f" Another {reader.format_amount(unconfirmed, error.token)} wait for a block."
     if reader.reserved:
@@ -310,7 +310,7 @@ def _describe_needed_amount(error: GrailError, reader: Reader, text: ErrorText) 
 
 
 def _describe_small_peg_out(error: GrailError, reader: Reader, text: ErrorText) -> ErrorText:
-    fee = amount(int(error.details["fee"]))
+    fee = format_amount(int(error.details["fee"]))
     minimum = reader.format_amount(error.details["minimum"], "zkBTC")
     message = f"This amount is too small for the miners' fee of {fee}."
     return ErrorText(text.title, message, f"peg out {minimum} or more")
@@ -318,7 +318,7 @@ def _describe_small_peg_out(error: GrailError, reader: Reader, text: ErrorText) 
 
 def _describe_short_vault(error: GrailError, reader: Reader, text: ErrorText) -> ErrorText:
     maximum = int(error.details["maximum"])
-    message = f"A theft has left only {amount(maximum)} in the vault that backs zkBTC."
+    message = f"A theft has left only {format_amount(maximum)} in the vault that backs zkBTC."
     hint = f"peg out {reader.format_amount(maximum, 'zkBTC')} instead" if maximum else text.hint
     return ErrorText(text.title, message, hint)
 

@@ -10,7 +10,7 @@ from ipaddress import IPv4Address
 import psutil
 
 from grail.errors import InvalidInput, Unavailable
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.web.listener import LOOPBACK, check_port_number, open_listener
 
 ALL_ADDRESSES = "0.0.0.0"  # noqa: S104 -- other machines connect to it
@@ -53,7 +53,7 @@ def listen_on_lan(
     """
     check_port_number(port)
     if not isinstance(address, str | None):
-        raise InvalidInput(f"address: got {as_given(address)}, expected a string")
+        raise InvalidInput(f"address: got {format_input(address)}, expected a string")
     address = address or ALL_ADDRESSES
     own_addresses = list_lan_addresses() or [LOOPBACK]
     try:

@@ -15,7 +15,7 @@ import uvicorn
 from starlette.types import ASGIApp
 
 from grail.errors import InvalidInput, Unavailable
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.web.server_config import EmbeddedConfig
 
 LOOPBACK = "127.0.0.1"
@@ -91,7 +91,7 @@ def check_port_number(port: object) -> None:
     """Raise `InvalidInput` unless this is a port, or 0 for any free one."""
     if isinstance(port, bool) or not isinstance(port, int) or not 0 <= port <= 65_535:
         raise InvalidInput(
-            f"port: got {as_given(port)}, expected 1 to 65535",
+            f"port: got {format_input(port)}, expected 1 to 65535",
             hint="omit the port to get a free one",
         )
 

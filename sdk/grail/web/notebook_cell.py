@@ -67,6 +67,6 @@ def _is_run_by_vs_code() -> bool:
 
     Environment variables cannot tell: a JupyterLab that was started from VS Code may inherit them.
     """
-    variables = getattr(notebook.shell(), "user_ns", {})
+    variables = getattr(notebook.get_ipython_shell(), "user_ns", {})
     cell_id, _ = notebook.get_running_cell()
     return cell_id.startswith("vscode-notebook-cell:") or "__vsc_ipynb_file__" in variables

@@ -28,7 +28,7 @@ from grail.protocol.keystore.passkey import (
 )
 from grail.types import XOnlyKey
 from grail.web.server import Page
-from grail.web.site import Action, PageRequest, PageResponse, View, section
+from grail.web.site import Action, PageRequest, PageResponse, View, render_section
 
 TIMEOUT_SECONDS: Final = 300.0
 """Number of seconds that a call waits for a passkey."""
@@ -163,13 +163,13 @@ class PasskeyPage:
         if self._on_url is not None:
             self._on_url(page.url)
         elif not is_browser_open:
-            notebook.note(f"open this address in a browser on this machine: {page.url}")
+            notebook.show_note(f"open this address in a browser on this machine: {page.url}")
         return page
 
 
 def _render_prompt(options: Mapping[str, Any]) -> Any:
     """A button that starts the request, because browsers ask for a passkey only after a click."""
-    return section(
+    return render_section(
         "passkey",
         tag("p", tag("button", "Continue", id="ask", type="button")),
         tag("p", id="said", role="status"),

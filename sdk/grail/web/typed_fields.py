@@ -14,7 +14,7 @@ from grail.display.amounts import NO_LIMIT, NO_LIMIT_TEXT, Denomination
 from grail.errors import InvalidInput
 from grail.user_input.number_formats import has_ambiguous_comma, read_typed_number
 from grail.user_input.quantities import is_max_word
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 
 TYPED_KEY = "$typed"
 
@@ -81,7 +81,7 @@ def _read_number(field: TypedField) -> str:
         if field.unit and text and not _NUMBER_WITH_UNIT.match(text):
             example = "10.5" if field.decimals or " per " in field.unit else "10"
             raise InvalidInput(
-                f"got {as_given(text)}, expected a number",
+                f"got {format_input(text)}, expected a number",
                 hint=f"type only digits, as in {example}",
             )
         return text
@@ -131,7 +131,7 @@ def _split_item(line: str, kinds: list[str]) -> list[str]:
         return [line]
     if "text" in kinds and line.count(",") == count - 1:
         raise InvalidInput(
-            f"in {as_given(line)}, the comma may be a separator or part of a number",
+            f"in {format_input(line)}, the comma may be a separator or part of a number",
             hint="put a colon between the parts",
         )
     return words

@@ -73,7 +73,7 @@ def attribute_to_line(line: tuple[str, int] | None) -> Iterator[None]:
         _deferred_line.reset(token)
 
 
-def app_line() -> tuple[str, int]:
+def find_app_line() -> tuple[str, int]:
     """Return the file and line of the innermost stack frame in the app's own code."""
     if line := _deferred_line.get():
         return line
@@ -98,7 +98,7 @@ def is_language_frame(frame: FrameType) -> bool:
     return find_origin(name) in LANGUAGE or name in _STANDARD_HELPERS
 
 
-def place(file: str, line: int) -> str:
+def format_location(file: str, line: int) -> str:
     """Format a location for errors: `app.py:12`, or in a notebook `Cell In[3], line 12`."""
     ipython = sys.modules.get("IPython")
     shell = None if ipython is None else ipython.get_ipython()
@@ -113,15 +113,15 @@ def _get_base_name(file: str) -> str:
 
 def format_without_location(error: Exception) -> str:
     """Return the text of an error from outside an app's methods, without the compiler's line."""
-    return str(error).removeprefix(f"{place(*app_line())}: ")
+    return str(error).removeprefix(f"{format_location(*find_app_line())}: ")
 
 
-def centered(value: int) -> int:
+def center_field_element(value: int) -> int:
     """Return a field element as a signed number: r - 3 becomes -3, where r is the field's order."""
     return value if value <= R // 2 else value - R
 
 
-def unsatisfied(
+def make_unsatisfied_error(
     message: str,
     file: str,
     line: int,
@@ -135,9 +135,9 @@ def unsatisfied(
     Give the `kind` if the message is no longer the rule's own.
     """
     kind = kind or classify_rule_message(message)
-    details = [f"{name} = {centered(value)}" for name, value in values.items()]
+    details = [f"{name} = {center_field_element(value)}" for name, value in values.items()]
     details += [f"{name} is private" for name in hidden]
-    text = f"{place(file, line)}: {message}" if file else message
+    text = f"{format_location(file, line)}: {message}" if file else message
     if details:
         text += f" ({', '.join(details)})"
     hint = _find_hint(message, kind)
@@ -161,7 +161,7 @@ def _find_hint(message: str, kind: RefusalKind) -> str:
     return _HINTS.get(kind, "")
 
 
-def refuse(message: str, values: Mapping[str, int]) -> NoReturn:
+def raise_unsatisfied(message: str, values: Mapping[str, int]) -> NoReturn:
     """Raise `Unsatisfied` for constants that break a rule. The error names the app's line."""
-    file, line = app_line()
-    raise unsatisfied(message, file, line, values)
+    file, line = find_app_line()
+    raise make_unsatisfied_error(message, file, line, values)

@@ -53,8 +53,8 @@ class R1cs:
         if witness[0] != 1:
             raise InvalidInput("witness: wire 0 is not 1")
         for index, (a, b, c) in enumerate(self.constraints):
-            product = value_of(a, witness) * value_of(b, witness)
-            if (product - value_of(c, witness)) % MODULUS:
+            product = evaluate_combination(a, witness) * evaluate_combination(b, witness)
+            if (product - evaluate_combination(c, witness)) % MODULUS:
                 return index
         return None
 
@@ -67,14 +67,14 @@ class R1cs:
         )
 
 
-def inverse(value: int) -> int:
+def invert_field_element(value: int) -> int:
     """Return 1 / value in the field. Raises: InvalidInput for zero."""
     if value % MODULUS == 0:
         raise InvalidInput("zero has no inverse")
     return pow(value, -1, MODULUS)
 
 
-def value_of(terms: Terms, witness: Sequence[int]) -> int:
+def evaluate_combination(terms: Terms, witness: Sequence[int]) -> int:
     """Return the value of a combination, in [0, r)."""
     return sum(coefficient * witness[wire] for wire, coefficient in terms.items()) % MODULUS
 

@@ -13,7 +13,7 @@ from typing import cast
 
 from grail import native
 from grail.zk.program import MAGIC, OPERATION, Op
-from grail.zk.r1cs import MODULUS, ONE, TERM_BYTES, Constraint, Terms, value_of
+from grail.zk.r1cs import MODULUS, ONE, TERM_BYTES, Constraint, Terms, evaluate_combination
 
 MAX_OPERATIONS = 100_000
 """Maximum number of operations in a slice. Beyond it, the whole circuit runs instead."""
@@ -67,7 +67,10 @@ class CircuitSlice:
         values = zip(self._wires, wire_values, strict=True)
         wires = cast("Sequence[int]", defaultdict(int, values))
         for index, (a, b, c) in self._constraints.items():
-            if (value_of(a, wires) * value_of(b, wires) - value_of(c, wires)) % MODULUS:
+            if (
+                evaluate_combination(a, wires) * evaluate_combination(b, wires)
+                - evaluate_combination(c, wires)
+            ) % MODULUS:
                 return wires, index
         return wires, None
 

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 
-from grail.zk.r1cs import MODULUS, Constraint, R1cs, inverse, value_of
+from grail.zk.r1cs import MODULUS, Constraint, R1cs, evaluate_combination, invert_field_element
 
 JacobianRow = dict[int, int]
 
@@ -35,8 +35,8 @@ def _differentiate_constraint(
 ) -> JacobianRow:
     """Return the coefficients of the derivative of a * b - c, without the input wires."""
     a, b, c = constraint
-    a_value = value_of(a, witness)
-    b_value = value_of(b, witness)
+    a_value = evaluate_combination(a, witness)
+    b_value = evaluate_combination(b, witness)
     row: JacobianRow = {}
     for terms, factor in ((a, b_value), (b, a_value), (c, MODULUS - 1)):
         for wire, coefficient in terms.items():
@@ -74,7 +74,7 @@ def _find_undetermined_wires(rows: list[JacobianRow], unknown: set[int]) -> set[
         if not row:
             continue
         pivot = min(row)
-        scale = inverse(row[pivot])
+        scale = invert_field_element(row[pivot])
         row = {wire: coefficient * scale % MODULUS for wire, coefficient in row.items()}
         for other in pivots.values():
             if pivot in other:

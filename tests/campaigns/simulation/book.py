@@ -18,7 +18,7 @@ from grail.apps.zkbtc.peg_in import draft_peg_in
 from grail.bitcoin.tx import Tx, TxIn
 from grail.draft.assembled import Act, Assembled
 from grail.draft.draft import CARRIER, Draft
-from grail.draft.fee_limit import at_rate
+from grail.draft.fee_limit import build_at_rate
 from grail.protocol.charms.rules import CheckedTx
 from grail.protocol.charms.spell import Spell
 from grail.protocol.charms.stage_format import read_stages
@@ -171,7 +171,7 @@ class _Maker:
             deposit, coin = ground.deposits[letters], ground.coins[letters]
             built = draft_peg_in(ground.context, ground.app, deposit, coin, rate)
         else:
-            built = at_rate(lambda fee: self._served(letters, fee), rate)
+            built = build_at_rate(lambda fee: self._served(letters, fee), rate)
         return self.add(Entry(name, letters, prove(built)))
 
     def _served(self, letters: str, fee: int) -> Assembled:

@@ -33,12 +33,12 @@ from grail.protocol.links import link, switchboard
 from grail.protocol.links.identity import Own, Peer
 from grail.protocol.requests.configuration import Configuration
 from grail.types import XOnlyKey
-from grail_devnet.aws.nsm_module import EmulatedModule, now
+from grail_devnet.aws.nsm_module import EmulatedModule, read_system_clock
 from grail_enclave.state import dates
 from grail_enclave.system.nsm import Module
 
 TAG = 16
-BEGUN = now()
+BEGUN = read_system_clock()
 """The date at which every schedule begins."""
 CHANGED = {**PCRS, 2: bytes([5]) * 48}
 """What is measured of code that nobody accepts."""

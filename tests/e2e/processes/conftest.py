@@ -19,7 +19,7 @@ from grail_devnet.bitcoin_core import bitcoind_binary
 from grail_devnet.bootstrap.faucet import Faucet
 from grail_devnet.devnet import Devnet
 from grail_devnet.image import launch
-from grail_devnet.image.measure import Image, measure
+from grail_devnet.image.measure import Image, measure_image
 from grail_devnet.network.node_restart import start_node_again
 
 
@@ -31,20 +31,20 @@ def binary() -> Path:
 
 @pytest.fixture(scope="session")
 def _copy_image(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Callable[[Path], Image]]:
-    """Stands for `launch.made`: the image is built once, and each network measures its own copy."""
-    home, made = tmp_path_factory.mktemp("image"), cache(launch.made)
+    """Stands for `launch.write_image`: the image is built once, and each network measures its own copy."""
+    home, made = tmp_path_factory.mktemp("image"), cache(launch.write_image)
 
     def copy(folder: Path) -> Image:
-        return measure(shutil.copytree(made(home / "image").folder, folder))
+        return measure_image(shutil.copytree(made(home / "image").folder, folder))
 
     yield copy
-    launch.removed(home)
+    launch.remove_folder(home)
 
 
 @pytest.fixture(scope="module", autouse=True)
 def _one_build(_copy_image: Callable[[Path], Image]) -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(launch, "made", _copy_image)
+        patch.setattr(launch, "write_image", _copy_image)
         yield
 
 
@@ -64,7 +64,7 @@ class LoneNode:
         self.binary = binary
         self.backend = ProcessBackend(folder)
         self.portal = Portal()
-        with bitcoind_process.free_ports(1) as (self.port,):
+        with bitcoind_process.reserve_free_ports(1) as (self.port,):
             data = folder / "node"
             self.node = Node(f"http://127.0.0.1:{self.port}", bitcoind_process.cookie(data))
             self.sync = NodeSync(self.node, self.portal)
@@ -74,13 +74,15 @@ class LoneNode:
 
     def start_again(self) -> None:
         """Start a node that was ended: it may have had no time to write its index of blocks."""
-        command = bitcoind_process.command(self.binary, self.folder / "node", self.port, again=True)
+        command = bitcoind_process.build_command(
+            self.binary, self.folder / "node", self.port, again=True
+        )
         start = partial(self.backend.start, bitcoind_process.NAME, {"bitcoind": command})
         self.portal.call(start_node_again, self.backend, self.node, start)
 
     def start(self) -> None:
         """Start the node."""
-        command = bitcoind_process.command(self.binary, self.folder / "node", self.port)
+        command = bitcoind_process.build_command(self.binary, self.folder / "node", self.port)
         self.backend.start(bitcoind_process.NAME, {"bitcoind": command})
         self.portal.call(
             bitcoind_process.wait_until_up,

@@ -23,7 +23,7 @@ from grail.storage.network_file import Operator
 from grail.views.roster_view import said_of
 from grail_devnet.bootstrap.genesis import ask_all
 from grail_devnet.devnet import Devnet
-from grail_devnet.image.measure import measure
+from grail_devnet.image.measure import measure_image
 from grail_devnet.network.enclave_socket import SocketTransport
 
 pytestmark = pytest.mark.devnet
@@ -83,7 +83,7 @@ def views(operators: Sequence[Operator]) -> list[RosterShown]:
 def test_all_are_attested_alive_and_in_step(net: Devnet, connection: Connection) -> None:
     roster = connection.roster
     assert [member.name for member in roster.members] == [f"operator-0{n}" for n in range(1, 5)]
-    images = [measure(folder) for folder in (net.folder.image, net.folder.rogue(ROGUE))]
+    images = [measure_image(folder) for folder in (net.folder.image, net.folder.rogue(ROGUE))]
     assert roster.state.images == tuple(sorted(image.registers for image in images))
     assert images[0].pcrs[1] == images[1].pcrs[1]
     assert images[0].pcrs[2] != images[1].pcrs[2]
@@ -101,7 +101,8 @@ def test_all_are_attested_alive_and_in_step(net: Devnet, connection: Connection)
 def test_the_table_from_the_shell(net: Devnet) -> None:
     """`grail roster`, in text and in JSON: whose seat, which build, and whether it is in step."""
     images = [
-        measure(folder).pcrs[0].hex() for folder in (net.folder.image, net.folder.rogue(ROGUE))
+        measure_image(folder).pcrs[0].hex()
+        for folder in (net.folder.image, net.folder.rogue(ROGUE))
     ]
     code, out, err = shell("roster", "--network", NAME)
     assert (code, err) == (0, "")
@@ -125,7 +126,7 @@ def test_the_table_from_the_shell(net: Devnet) -> None:
 
 def test_A2_R1_changed_code_is_not_let_in(net: Devnet) -> None:
     """One line more in the enclave, in a dependency, in the standard library."""
-    image = measure(net.folder.image)
+    image = measure_image(net.folder.image)
     for changed in (
         "app/grail_enclave/group/signer.py",
         first_of(image, "/errors.py", "app/grail/"),

@@ -13,7 +13,7 @@ from grail.client.chain import display_reading
 from grail.client.prices.records import make_file_name
 from grail.connection import teacher_prices
 from grail.errors import DecodeError, InvalidInput, Unavailable, Unsatisfied
-from grail_devnet.backend.bitcoind_process import free_ports
+from grail_devnet.backend.bitcoind_process import reserve_free_ports
 from grail_devnet.devnet import Devnet
 
 pytestmark = pytest.mark.devnet
@@ -36,7 +36,7 @@ def teacher(devnet):
 
 @pytest.fixture(scope="module")
 def student(devnet, teacher, tmp_path_factory):
-    with free_ports(1) as [port]:
+    with reserve_free_ports(1) as [port]:
         pass
     with shared(devnet, "127.0.0.1", port) as line:
         with pytest.MonkeyPatch.context() as patch:

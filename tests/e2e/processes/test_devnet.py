@@ -23,7 +23,7 @@ from harness.waiting import until
 from grail.bitcoin.network import REGTEST
 from grail.connection.connection import connect
 from grail.errors import InvalidInput, NodeUnfit, Unavailable
-from grail.storage.network_file import find, networks_folder, start_time
+from grail.storage.network_file import find, get_networks_root, start_time
 from grail.wallet.account import Account
 from grail_devnet.backend.processes import Process, ProcessBackend
 from grail_devnet.devnet import Devnet
@@ -51,7 +51,7 @@ def wait_until_gone(processes: list[Process], seconds: float = 30) -> float:
 
 
 def left_behind() -> list[Path]:
-    return list(networks_folder().iterdir())
+    return list(get_networks_root().iterdir())
 
 
 def test_up_status_and_down_from_the_shell() -> None:
@@ -174,7 +174,7 @@ def test_ctrl_c_while_it_starts_leaves_nothing() -> None:
     for line in command.stderr:
         if "2 operators" in line:  # they are being started
             break
-    processes = ProcessBackend.attach(networks_folder() / "default").processes()
+    processes = ProcessBackend.attach(get_networks_root() / "default").processes()
     assert alive(processes)
     command.send_signal(signal.SIGINT)
     said = command.stderr.read()

@@ -19,11 +19,11 @@ from grail.protocol.attestation.attested import EMULATED
 from grail.protocol.attestation.pcr import CONFIGURATION, measured
 from grail.protocol.attestation.verifier import Measurement, Policy, Verifier
 from grail_devnet.aws.nsm_authority import Authority
-from grail_devnet.aws.nsm_module import now
+from grail_devnet.aws.nsm_module import read_system_clock
 from grail_devnet.backend.sandbox import Sandbox
 from grail_devnet.devnet import Devnet
 from grail_devnet.image import launch
-from grail_devnet.image.measure import measure
+from grail_devnet.image.measure import measure_image
 from grail_devnet.network import launcher
 from grail_enclave.system.nsm import Module
 
@@ -48,7 +48,7 @@ def mapped(pid: int) -> set[tuple[int, str]]:
 
 
 def image_files(net: Devnet) -> set[tuple[int, str]]:
-    return {(each.inode, Path(each.path).name) for each in measure(net.folder.image).seen}
+    return {(each.inode, Path(each.path).name) for each in measure_image(net.folder.image).seen}
 
 
 def enclaves(net: Devnet) -> list[int]:
@@ -98,7 +98,7 @@ def test_enclaves_are_forked_from_one_process_of_the_image(net: Devnet) -> None:
 
 def test_A13_every_module_holds_what_was_measured(net: Devnet) -> None:
     """Image and configuration, locked; each module is an instance of its own under the root."""
-    pcrs = dict(measure(net.folder.image).pcrs)
+    pcrs = dict(measure_image(net.folder.image).pcrs)
     pcrs[CONFIGURATION] = measured(net.folder.configuration.read_bytes())
     policy = net.policy()
     assert policy.measurements == (Measurement(pcrs),)
@@ -132,7 +132,7 @@ def test_the_command_verifies_a_document_under_the_devnets_root(net: Devnet, tmp
         assert said["pcrs"]["0"] == net.policy().measurements[0].pcrs[0].hex()
     # Another devnet's root has the same name and another key; AWS's lies beside the repository.
     other = tmp_path / "other.pem"
-    other.write_bytes(Authority.draw(now()).root_pem)
+    other.write_bytes(Authority.draw(read_system_clock()).root_pem)
     for root in (other, *SHARED.glob("aws_nitro_root_g1.pem")):
         for options in ((), ("--allow-debug",), ("--json",)):
             done = verify(root, *options)
@@ -219,11 +219,13 @@ time.sleep(600)
 @needs_all
 def test_D18_kill_9_while_confined_processes_start_leaves_nothing(net: Devnet, tmp_path) -> None:
     """At any moment of bubblewrap's own set-up, in which it is on no leash yet."""
-    image, mark = measure(net.folder.image), f"mark {tmp_path}"
+    image, mark = measure_image(net.folder.image), f"mark {tmp_path}"
     root = Path("/image")
     # It ends with its standard input, as an enclave does.
-    command = launch.command(image, root, "-c", f"import os; os.read(0, 1)  # {mark}")
-    given = [json.dumps(each) for each in (command, launch.environment(root), str(image.folder))]
+    command = launch.build_python_command(image, root, "-c", f"import os; os.read(0, 1)  # {mark}")
+    given = [
+        json.dumps(each) for each in (command, launch.build_environment(root), str(image.folder))
+    ]
     for run in range(12):
         owner = subprocess.Popen(
             [sys.executable, "-c", OWNER, str(tmp_path), *given], stdout=subprocess.PIPE

@@ -13,7 +13,7 @@ from harness.waiting import until
 from prometheus_client.parser import text_string_to_metric_families
 
 from grail.storage.private_files import write_private
-from grail_devnet.backend.bitcoind_process import free_ports
+from grail_devnet.backend.bitcoind_process import reserve_free_ports
 from grail_devnet.devnet import Devnet
 
 pytestmark = pytest.mark.devnet
@@ -26,7 +26,7 @@ TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d")
 def test_a_real_host_reports_all_that_the_docs_name() -> None:
     token = "m" * 32
     with Devnet(operators=4, quorum=3, progress=str) as devnet:
-        with free_ports(1) as (port,):
+        with reserve_free_ports(1) as (port,):
             settings = devnet.folder.host("operator-01")
             added = {"metrics": {"token": token, "port": port}}
             write_private(settings, json.dumps(json.loads(settings.read_text()) | added).encode())

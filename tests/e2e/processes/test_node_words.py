@@ -32,7 +32,7 @@ from grail.node.node_errors import (
     TOO_LITTLE,
     WORDINGS,
     least_fee,
-    says,
+    reports_error,
 )
 from grail.protocol.charms.app import Contract
 from grail.types import BlockHash, OutPoint, Txid
@@ -57,8 +57,8 @@ def node(tmp_path_factory: pytest.TempPathFactory, binary: Path) -> Iterator[Nod
     """A node as people set theirs up: pruned, with a name and a password, few calls at once."""
     folder = tmp_path_factory.mktemp("n")
     backend = ProcessBackend(folder)
-    with bitcoind_process.free_ports(1) as (port,):
-        command = [*bitcoind_process.command(binary, folder / "node", port), *OPTIONS]
+    with bitcoind_process.reserve_free_ports(1) as (port,):
+        command = [*bitcoind_process.build_command(binary, folder / "node", port), *OPTIONS]
         client = NodeSync(Node(f"http://me:p%40ss@127.0.0.1:{port}", "no cookie"))
         backend.start(bitcoind_process.NAME, {"bitcoind": command})
         client.portal.call(
@@ -122,7 +122,9 @@ def test_each_wording_of_this_version_is_heard(
 
 def test_what_is_heard_means_what_it_says(said: dict[str, NodeError | Unavailable]) -> None:
     meanings = {
-        what: {meaning for meaning in (NO_ROOM, TOO_LITTLE, PRUNED) if says(error, meaning)}
+        what: {
+            meaning for meaning in (NO_ROOM, TOO_LITTLE, PRUNED) if reports_error(error, meaning)
+        }
         for what, error in said.items()
     }
     assert {what: found for what, found in meanings.items() if found} == {

@@ -9,7 +9,7 @@ from scenarios.bdk_wallet import BdkWallet
 from scenarios.esplora_packages import check_packages
 
 import grail
-from grail_devnet.backend.bitcoind_process import PROCESS, free_ports
+from grail_devnet.backend.bitcoind_process import PROCESS, reserve_free_ports
 from grail_devnet.devnet import Devnet
 
 pytestmark = pytest.mark.devnet
@@ -25,7 +25,7 @@ BLOCK_FIELDS = {
 
 @pytest.fixture(scope="module")
 def peer_port():
-    with free_ports(1) as (port,):
+    with reserve_free_ports(1) as (port,):
         yield port
 
 

@@ -16,7 +16,7 @@ from scenarios.page_world import Served
 
 import grail
 from grail.storage import network_file
-from grail_devnet.backend.bitcoind_process import free_ports
+from grail_devnet.backend.bitcoind_process import reserve_free_ports
 
 pytestmark = [
     pytest.mark.devnet,
@@ -73,7 +73,7 @@ def test_the_command_serves_the_api_and_its_buttons_stop_and_start_an_operator(s
 def test_a_students_page_spends_only_his_wallets_and_stops_no_operator(
     devnet, tmp_path, monkeypatch
 ):
-    with free_ports(1) as [port]:
+    with reserve_free_ports(1) as [port]:
         pass
     with running(devnet.file, "share", "--address", "127.0.0.1", "--port", str(port)) as output:
         line = next(each for each in output if 'join("' in each).split('"')[1]

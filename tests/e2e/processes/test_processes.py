@@ -15,7 +15,7 @@ import pytest
 from grail.errors import InvalidInput, Unavailable
 from grail.storage.devnet_processes import PROCESSES_FILE
 from grail.storage.network_file import start_time
-from grail.storage.private_files import private_folder
+from grail.storage.private_files import ensure_private_folder
 from grail_devnet.backend.fork_server import Hosted
 from grail_devnet.backend.processes import Process, ProcessBackend, inert
 
@@ -128,7 +128,7 @@ def test_D12_a_recycled_pid_is_left_alone(tmp_path) -> None:
     try:
         started = start_time(stranger.pid)
         assert started is not None
-        log = str(private_folder(tmp_path / "logs") / "a.log")
+        log = str(ensure_private_folder(tmp_path / "logs") / "a.log")
         listed = [{"name": "a/a", "pid": stranger.pid, "started": started - 1, "log": log}]
         (tmp_path / PROCESSES_FILE).write_text(json.dumps(listed))
         backend = ProcessBackend.attach(tmp_path)

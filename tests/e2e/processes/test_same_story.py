@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 import grail
-from grail.apps.shipped import shipped
+from grail.apps.shipped import compile_shipped_apps
 from grail.bitcoin.tx import Tx, TxIn
 from grail.connection import connection
 from grail.connection.connection import Connection, connect
@@ -180,7 +180,9 @@ def test_a_devnet_and_a_network_in_this_process_tell_the_same_story(
     fresh_devnet: Callable[..., Devnet], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """With quick proofs on both: operators of processes and those in this process verify them."""
-    monkeypatch.setattr(connection, "shipped", partial(shipped, simulated=True))
+    monkeypatch.setattr(
+        connection, "compile_shipped_apps", partial(compile_shipped_apps, simulated=True)
+    )
     devnet = fresh_devnet(operators=2, quorum=2)
     with (
         connect(devnet.file, progress=False) as real,

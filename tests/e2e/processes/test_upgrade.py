@@ -17,7 +17,7 @@ from grail.errors import Unavailable
 from grail.storage.network_file import find
 from grail_devnet.aws.kms_keys import KmsKey
 from grail_devnet.devnet import Devnet
-from grail_devnet.image.changed import copied
+from grail_devnet.image.changed import copy_with_change
 from grail_devnet.network.impostor import CHANGED
 from grail_devnet.network.restart import format_upgrade_advice
 from grail_devnet.network.upgrade import Upgrade
@@ -87,7 +87,7 @@ def test_an_operator_that_cannot_seal_under_the_next_key_goes_on_as_before() -> 
     with Devnet(operators=1, quorum=1, progress=str) as net:
         (operator,) = net.file.operators
         keys = KmsKey.load_operator_keys(net.folder.kms, operator.name)
-        image = copied(net.folder.image, net.folder.build(2), CHANGED, b"# next\n")
+        image = copy_with_change(net.folder.image, net.folder.build(2), CHANGED, b"# next\n")
         with pytest.raises(Unavailable):
             net._portal.call(Upgrade(net.file, net.backend, image).move, [operator])
         assert KmsKey.load_operator_keys(net.folder.kms, operator.name) == keys

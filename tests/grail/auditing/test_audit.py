@@ -30,7 +30,7 @@ from grail.apps.lending.rules import Lending
 from grail.apps.pool.rules import Pool
 from grail.auditing import report, search
 from grail.auditing.search import Search
-from grail.contract.app_class.utxo_classes import actions_of, view_methods_of
+from grail.contract.app_class.utxo_classes import get_actions, get_view_methods
 from grail.contract.audit.named_values import OWNERS
 from grail.contract.audit.steps import CoinRef, StepInput, StepRejected
 from grail.contract.datatypes.values import ceil_div
@@ -576,7 +576,7 @@ def test_an_audit_refuses_what_would_lose_its_meaning() -> None:
 
 
 def test_invariants_are_no_part_of_the_circuits() -> None:
-    assert "debts_add_up" not in {**view_methods_of(Bank), **actions_of(Bank)}
+    assert "debts_add_up" not in {**get_view_methods(Bank), **get_actions(Bank)}
 
 
 def test_nobody_pays_in_more_units_than_a_token_can_have() -> None:

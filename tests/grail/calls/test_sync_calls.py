@@ -14,7 +14,7 @@ import anyio.to_thread
 import pytest
 
 from grail.calls import open_payments
-from grail.calls.sync_calls import Portal, SyncWrapper, blocking
+from grail.calls.sync_calls import Portal, SyncWrapper, make_blocking
 from grail.errors import InvalidInput, Unavailable, WrongArguments
 
 
@@ -33,8 +33,8 @@ class Counter:
 
 
 class CounterSync(SyncWrapper[Counter]):
-    add = blocking(Counter.add)
-    fail = blocking(Counter.fail)
+    add = make_blocking(Counter.add)
+    fail = make_blocking(Counter.fail)
 
 
 def test_calls_run_in_one_other_thread() -> None:
@@ -169,7 +169,7 @@ def test_a_forgotten_argument_is_named_with_an_example() -> None:
             return words.upper() if loud else words
 
     class Spoken(SyncWrapper[Talker]):
-        say = blocking(Talker.say, 'talker.say("hello")')
+        say = make_blocking(Talker.say, 'talker.say("hello")')
 
     with Portal() as portal:
         spoken = Spoken(Talker(), portal)

@@ -14,7 +14,7 @@ import grail
 from grail import I64, U64, Call, Guarded, Owner, PooledApp, Token, action, where
 from grail.client import async_app
 from grail.contract.compiled import app_bytes
-from grail.contract.language.texts import text_number, text_of
+from grail.contract.language.texts import encode_text_as_number, text_of
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput, Unsatisfied, escaped
 from grail.page.app_state import render_stale_warning
@@ -218,7 +218,7 @@ def test_fields_do_not_replace_the_sdks_columns(played) -> None:
 @given(st.text("a\0\n\u00a0\u200d\ufffd\u5c71\U0001f469", max_size=12))
 def test_a_text_is_refused_or_reads_back(text) -> None:
     try:
-        number = text_number(text)
+        number = encode_text_as_number(text)
     except InvalidInput:
         assert "\0" in text or len(text.encode(errors="surrogatepass")) > 31
     else:
@@ -227,7 +227,7 @@ def test_a_text_is_refused_or_reads_back(text) -> None:
 
 def test_half_a_surrogate_pair_is_refused_and_bad_bytes_are_shown() -> None:
     with pytest.raises(InvalidInput):
-        text_number("\ud800")
+        encode_text_as_number("\ud800")
     for number in (0x61FF, 0x610062, int.from_bytes(b"\n" * 32)):
         assert text_of(number) == f"{number:064x}"
 

@@ -47,8 +47,10 @@ def test_one_reward_for_each_order_that_is_there(monkeypatch: pytest.MonkeyPatch
             bob.place(desk, {tickets: 5}, least=50)
             net.mine()
         read: list[object] = []
-        find = app_coins.scripts
-        monkeypatch.setattr(app_coins, "scripts", lambda *given: read.append(given) or find(*given))
+        find = app_coins.map_scripts_to_names
+        monkeypatch.setattr(
+            app_coins, "map_scripts_to_names", lambda *given: read.append(given) or find(*given)
+        )
         assert [order.owner for order in desk.positions] == ["bob"] * 3
         assert len(read) == 1, "the files of all wallets are read once, not for each order"
         assert carol.use(desk.serve, list(desk.positions)[:2]).gets["USD"] == 200

@@ -161,7 +161,7 @@ def test_a_second_draft_of_a_private_step_is_rejected_if_it_needs_a_coin(stage, 
     async def dear(*_):
         return 10_000, 0
 
-    monkeypatch.setattr("grail.payments.ancestor_fees.size_and_fees", dear)
+    monkeypatch.setattr("grail.payments.ancestor_fees.sum_size_and_fees", dear)
     with rejected(), carol.together(fee_limit=30_000) as t:
         t.use(words.unhide(stage.alice.note(words, 0)))
     assert not words.state.spent

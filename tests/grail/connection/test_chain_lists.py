@@ -144,7 +144,7 @@ def test_a_list_reads_all_coins_once_and_describes_only_its_own_transactions(net
         patch.object(
             ledger, "find_scripts_after_coins", wraps=ledger.find_scripts_after_coins
         ) as scan,
-        patch.object(summaries, "flow_of", wraps=summaries.flow_of) as describe,
+        patch.object(summaries, "build_flow", wraps=summaries.build_flow) as describe,
     ):
         assert len(bob.history()) == 5
     assert (scan.call_count, describe.call_count) == (1, 6)

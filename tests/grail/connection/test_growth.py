@@ -273,7 +273,7 @@ def test_other_wallets_are_not_read_to_create_or_to_pay_one(local: LocalConnecti
         return len(names) - names.count(CLAIMS)
 
     def work(name: str) -> tuple[int, int, int]:
-        shapes = calls_here(lambda: local.wallet(name), "at_a_glance")
+        shapes = calls_here(lambda: local.wallet(name), "fold_lookalikes")
         paid = reads(lambda: local.wallet(name).pay(1_000, name))
         return shapes, paid, reads(lambda: local.existing(name))
 

@@ -273,7 +273,7 @@ def test_a_name_never_leads_to_another_networks_wallets(world) -> None:
     taken = network_file.get_joined_folder() / "club"
     taken.mkdir(mode=0o700)
     (taken / invites.CONFIGURATION_FILE).write_text(configured(world, max_fee=1))
-    network_file.folder_of("dev").mkdir(mode=0o700)
+    network_file.get_network_folder("dev").mkdir(mode=0o700)
     for name in ("club", "dev", "default", "../up", ""):
         with pytest.raises(InvalidInput):
             world.join(name=name)

@@ -81,7 +81,7 @@ class FakeInstallation:
         self._monkeypatch.setattr(pooled_compiler, "_compiled_apps", {})
         for name in ("_list_compiler_sources", "_hash_native_extension"):
             self._monkeypatch.setattr(compiler, name, cache(getattr(compiler, name).__wrapped__))
-        compiler.compiler_digest.cache_clear()
+        compiler.compute_compiler_digest.cache_clear()
 
     def edit(self, name):
         """Change a file, but neither its size nor its mtime."""
@@ -95,9 +95,9 @@ class FakeInstallation:
 @pytest.fixture
 def sdk(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    monkeypatch.setattr(records, "state_root", lambda: tmp_path / "state")
+    monkeypatch.setattr(records, "get_state_root", lambda: tmp_path / "state")
     yield FakeInstallation(tmp_path / "grail", monkeypatch)
-    compiler.compiler_digest.cache_clear()
+    compiler.compute_compiler_digest.cache_clear()
 
 
 @pytest.mark.parametrize(
@@ -105,21 +105,21 @@ def sdk(tmp_path, monkeypatch):
     [("contract/audit/new/check.py", True), ("contract/datatypes/values.py", False)],
 )
 def test_only_an_edit_of_the_audit_keeps_the_digest(sdk, name, is_kept):
-    before = compiler.compiler_digest()
+    before = compiler.compute_compiler_digest()
     sdk.edit(name)
     sdk.restart()
-    assert (compiler.compiler_digest() == before) == is_kept
+    assert (compiler.compute_compiler_digest() == before) == is_kept
 
 
 @pytest.mark.parametrize("name", ["contract/datatypes/values.py", "_native.so"])
 def test_a_process_that_imported_older_files_shares_its_digest_with_no_other(sdk, name):
-    before = compiler.compiler_digest()
+    before = compiler.compute_compiler_digest()
     sdk.restart()
     sdk.edit(name)
-    during = compiler.compiler_digest()
-    assert compiler.compiler_digest() == during
+    during = compiler.compute_compiler_digest()
+    assert compiler.compute_compiler_digest() == during
     sdk.restart()
-    assert len({before, during, compiler.compiler_digest()}) == 3
+    assert len({before, during, compiler.compute_compiler_digest()}) == 3
 
 
 @pytest.mark.parametrize("change", ["none", "edit", "delete"])
@@ -132,7 +132,7 @@ def test_results_are_stored_only_while_the_files_are_unchanged(sdk, change, monk
             self.count += 1
 
     monkeypatch.setattr(shipped_cache, "manifest_name", lambda _: "counter.shipped")
-    compiler.compiler_digest()
+    compiler.compute_compiler_digest()
     if change == "edit":
         sdk.edit("contract/datatypes/values.py")
     elif change == "delete":

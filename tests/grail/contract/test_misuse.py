@@ -396,8 +396,8 @@ def test_a_line_of_a_notebook_is_named_by_its_cell(monkeypatch: pytest.MonkeyPat
     name = compiler.cache("x / 2", number=3)
     shell = SimpleNamespace(get_ipython=lambda: SimpleNamespace(compile=compiler))
     monkeypatch.setitem(sys.modules, "IPython", shell)
-    assert location.place(name, 12) == "Cell In[3], line 12"
-    assert location.place("/home/me/app.py", 12) == "app.py:12"
+    assert location.format_location(name, 12) == "Cell In[3], line 12"
+    assert location.format_location("/home/me/app.py", 12) == "app.py:12"
 
 
 def test_python_without_asserts_compiles_and_audits_no_app() -> None:

@@ -10,7 +10,7 @@ import pytest
 from sample_apps.sample_circuit import R1CS
 
 from grail.apps.pool.rules import Pool
-from grail.apps.shipped import shipped
+from grail.apps.shipped import compile_shipped_apps
 from grail.apps.token.rules import Token
 from grail.contract import shipped_cache
 from grail.contract.circuits import compiler
@@ -72,7 +72,7 @@ def test_descriptions_that_are_too_large_together_do_not_all_stay_in_memory(monk
 
 
 def test_threads_that_open_one_app_parse_it_once(monkeypatch):
-    apps = shipped()
+    apps = compile_shipped_apps()
     key = apps.pool_about, apps.pool.serialize()
     description = shipped_cache.parse_description(*key)
     shipped_cache.clear_cache()

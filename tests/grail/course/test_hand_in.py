@@ -72,7 +72,7 @@ def test_nothing_is_handed_in_without_a_name_or_results(tmp_path):
 @pytest.mark.parametrize("has_drive", [True, False])
 def test_a_page_that_cannot_store_results_says_so_once(handed, monkeypatch, has_drive):
     notes = []
-    monkeypatch.setattr(results.notebook, "note", notes.append)
+    monkeypatch.setattr(results.notebook, "show_note", notes.append)
     monkeypatch.setattr(browser, "IN_BROWSER", True)
     monkeypatch.setattr(browser, "DRIVE", handed.parent if has_drive else handed)
     for _ in range(2):

@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from grail.display.amounts import Denomination, PriceScale, amount, unit
+from grail.display.amounts import Denomination, PriceScale, format_amount, get_unit_label
 from grail.display.key_figures import disambiguate_figure
 from grail.errors import InvalidInput
 from grail.user_input.amount_parser import parse_number
@@ -22,7 +22,7 @@ def test_an_amount_parses_back_to_its_units():
     for _ in range(2_000):
         token = Denomination("TOK", random.randrange(13))
         units = random.getrandbits(random.randrange(65)) * random.choice((1, -1, 1_000))
-        number = AmountText.from_text(amount(units, token)).number
+        number = AmountText.from_text(format_amount(units, token)).number
         assert parse_number(number, token) == units
         assert Decimal(number.replace(",", "")).scaleb(token.decimals) == units
         assert ("." in number) == bool(token.decimals)
@@ -58,7 +58,11 @@ def test_a_figure_gets_decimals_only_if_the_parser_would_reject_it(number):
 
 
 def test_a_plain_name_has_no_decimals():
-    assert (amount(1_500, "TOK"), unit("TOK"), unit(USD)) == ("1,500 TOK", "TOK", "units of USD")
+    assert (format_amount(1_500, "TOK"), get_unit_label("TOK"), get_unit_label(USD)) == (
+        "1,500 TOK",
+        "TOK",
+        "units of USD",
+    )
 
 
 def test_zkbtc_is_priced_in_btc_only_beside_decimals():

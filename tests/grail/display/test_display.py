@@ -16,7 +16,7 @@ from grail.bitcoin.network import REGTEST, Network
 from grail.client.deposits import PendingDeposit
 from grail.client.wallet import Holdings
 from grail.crypto.schnorr import NUMS, KeyPair
-from grail.display import Id, Listed, frame_of, html_table, markup, text_table
+from grail.display import Id, Listed, frame_of, markup, render_html_table, text_table
 from grail.display.coin_bands import GAP, LINE, MAX_TOTAL_WIDTH, MIN_BAND_WIDTH
 from grail.draft.assembled import Context
 from grail.draft.escrow import Terms
@@ -75,7 +75,7 @@ DRAWN = {"d", "x", "y", "width", "height", "viewbox", "preserveaspectratio", "xm
 @pytest.mark.parametrize("text", HOSTILE)
 def test_D5_no_text_becomes_html(text: str) -> None:
     shown = [
-        html_table((text, "b"), [(text, 1), ("x", None)]),
+        render_html_table((text, "b"), [(text, 1), ("x", None)]),
         replace(RECEIPT, what=text, absent={text: text})._repr_html_(),
         Receipts([replace(RECEIPT, what=text)])._repr_html_(),
         Holdings(text, BALANCE, {TOKEN: text})._repr_html_(),
@@ -345,7 +345,7 @@ def test_receipt_reads_well_as_text() -> None:
 
 def test_pairs_have_no_head() -> None:
     assert text_table(("", ""), [("txid", "00"), ("fee", "5")]) == "txid  00\nfee   5"
-    assert "thead" not in html_table(("", ""), [("txid", "00")])
+    assert "thead" not in render_html_table(("", ""), [("txid", "00")])
 
 
 def test_long_texts_stand_whole_below_the_table() -> None:

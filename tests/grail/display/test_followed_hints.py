@@ -15,7 +15,7 @@ from grail.apps.pool.rules import Pool
 from grail.client.arguments.call_options import read_slippage
 from grail.commands.amounts import split_token_amount
 from grail.errors import InvalidInput, Refused
-from grail.user_input.quantities import whole
+from grail.user_input.quantities import read_integer
 from grail.wallet.amount_reader import parse_exchange_rate, parse_price
 
 pytestmark = pytest.mark.filterwarnings("error::UserWarning")
@@ -184,7 +184,7 @@ def test_the_warning_of_a_loose_limit_offers_a_tight_one(sim, alice, size, keywo
 
 @pytest.mark.parametrize("unit", ["shares", "sat/vB", "blocks"])
 def test_a_ratio_is_not_rounded_up_to_one(unit):
-    assert list_offers(get_hint(whole, 0.5, unit)) == []
+    assert list_offers(get_hint(read_integer, 0.5, unit)) == []
 
 
 @pytest.mark.parametrize("text", ["1,880 usd", "1,880 USD"])

@@ -27,7 +27,7 @@ class Toll(grail.PooledApp):
 def read_notes(request, monkeypatch, capsys):
     """A function that returns the text of the stream to which notes belong."""
     shell = SimpleNamespace() if request.param == "notebook" else None
-    monkeypatch.setattr(notebook, "shell", lambda: shell)
+    monkeypatch.setattr(notebook, "get_ipython_shell", lambda: shell)
 
     def read():
         out, err = capsys.readouterr()

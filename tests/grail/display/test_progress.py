@@ -8,7 +8,7 @@ import sys
 import pytest
 
 from grail.display import progress
-from grail.display.progress import CellLine, showing
+from grail.display.progress import CellLine, open_progress_bar
 
 
 class Terminal(io.StringIO):
@@ -29,7 +29,7 @@ def test_terminal_sees_the_steps_and_an_empty_line_at_the_end(
 ) -> None:
     terminal = Terminal()
     monkeypatch.setattr(sys, "stderr", terminal)
-    with showing("swap", 2, shown=True) as step:
+    with open_progress_bar("swap", 2, shown=True) as step:
         step("prove")
         step("sign")
     written = terminal.getvalue()
@@ -42,7 +42,7 @@ def test_terminal_sees_the_steps_and_an_empty_line_at_the_end(
 @pytest.mark.parametrize(("stream", "shown"), [(io.StringIO, True), (Terminal, False)])
 def test_nothing_is_written_without_a_terminal_or_when_turned_off(monkeypatch, stream, shown):
     monkeypatch.setattr(sys, "stderr", stderr := stream())
-    with showing("swap", 2, shown=shown) as step:
+    with open_progress_bar("swap", 2, shown=shown) as step:
         step("prove")
     assert stderr.getvalue() == ""
 
@@ -61,8 +61,8 @@ def test_notebook_shows_one_line_and_ends_with_none(monkeypatch: pytest.MonkeyPa
 
     monkeypatch.setattr(display, "display", shown)
     monkeypatch.setitem(sys.modules, "ipykernel", sys)
-    monkeypatch.setattr(progress, "shell", object)
-    with showing("swap", 2, shown=True) as step:
+    monkeypatch.setattr(progress, "get_ipython_shell", object)
+    with open_progress_bar("swap", 2, shown=True) as step:
         step("prove")
         step("sign")
     assert told == [
@@ -74,8 +74,8 @@ def test_notebook_shows_one_line_and_ends_with_none(monkeypatch: pytest.MonkeyPa
 
 def test_a_script_that_imports_ipykernel_prints_no_progress(monkeypatch, capsys):
     monkeypatch.setitem(sys.modules, "ipykernel", sys)
-    monkeypatch.setattr(progress, "shell", lambda: None)
-    with showing("swap", 1, shown=True) as step:
+    monkeypatch.setattr(progress, "get_ipython_shell", lambda: None)
+    with open_progress_bar("swap", 1, shown=True) as step:
         step("prove")
     with progress.show_transfer_progress("the key", visible=True) as report:
         report(1, 2)

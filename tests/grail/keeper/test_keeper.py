@@ -241,7 +241,7 @@ def test_a_wallet_has_one_keeper_and_a_notebook_replaces_it(scene, monkeypatch):
         scene.erin.keep()
     first.step()
     with monkeypatch.context() as patch:
-        patch.setattr(notebook, "shell", object)
+        patch.setattr(notebook, "get_ipython_shell", object)
         scene.erin.keep()
     with pytest.raises(InvalidInput):
         first.step()

@@ -164,7 +164,7 @@ def test_calls_inside_an_undo_leave_no_trace(town):
 def test_only_a_cell_that_runs_again_replaces_its_function(town, is_notebook, monkeypatch):
     market = grail.Market(town.deploy_v2(), [1, 1], traders=None)
     calls = []
-    monkeypatch.setattr("grail.display.notebook.shell", lambda: is_notebook or None)
+    monkeypatch.setattr("grail.display.notebook.get_ipython_shell", lambda: is_notebook or None)
     for number in range(2):
         exec(
             f"@market.on_step\ndef cell(step): calls.append('cell {number}')",

@@ -12,7 +12,7 @@ import pytest
 from grail.connection.connection import Connection
 from grail.display import Html
 from grail.web.server import Page
-from grail.web.site import PageRequest, PageResponse, View, section
+from grail.web.site import PageRequest, PageResponse, View, render_section
 
 pytestmark = pytest.mark.ext
 
@@ -38,7 +38,7 @@ async def injected(_visit: PageRequest) -> PageResponse:
         f'<script>{mark}</script><img src=x onerror="{mark}"><svg onload="{mark}"></svg>'
         f'<script src="data:text/javascript,{mark}"></script><p style="color:red">there</p>'
     )
-    return PageResponse("Injected", [section("injected", Html(markup))])
+    return PageResponse("Injected", [render_section("injected", Html(markup))])
 
 
 def test_W11_injected_markup_runs_no_script(net: Connection, tmp_path: Path) -> None:

@@ -2,7 +2,7 @@
 
 import grail
 from grail.client.chain.transactions.summaries import NamedFlows
-from grail.payments.flow import flow_of
+from grail.payments.flow import build_flow
 
 
 def test_the_faucet_and_deposits_have_the_names_that_the_sender_saw():
@@ -14,7 +14,7 @@ def test_the_faucet_and_deposits_have_the_names_that_the_sender_saw():
         net.mine()
         session = net.session
         txs = list(session.ledger.newest())[:3]
-        summaries = [flow_of(tx, session.ledger, session.labels).happened for tx in txs]
+        summaries = [build_flow(tx, session.ledger, session.labels).happened for tx in txs]
         assert "faucet" in summaries[-1]
         for tx, summary in zip(txs, summaries, strict=True):
             session.labels.owners.clear()

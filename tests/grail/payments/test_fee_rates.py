@@ -10,7 +10,7 @@ import pytest
 import grail
 from grail.apps.batch.rules import Exchange
 from grail.errors import InvalidInput
-from grail.payments.ancestor_fees import size_and_fees
+from grail.payments.ancestor_fees import sum_size_and_fees
 
 
 @pytest.fixture(scope="module")
@@ -40,7 +40,7 @@ def bob(net):
 
 def rate_of(net, txid):
     net.portal.call(net.session.refresh)
-    vsize, fee = net.portal.call(size_and_fees, net.session.ledger, [txid])
+    vsize, fee = net.portal.call(sum_size_and_fees, net.session.ledger, [txid])
     return fee // vsize
 
 

@@ -13,7 +13,7 @@ import pytest
 from grail.bitcoin.tx import Tx, TxIn
 from grail.errors import DecodeError, InvalidInput, NodeError, Superseded
 from grail.payments.outbox import GIVEN_UP, Outbox
-from grail.payments.records import Sent, request_of
+from grail.payments.records import Sent, encode_signed_request
 from grail.payments.status import CONFIRMED, CONFLICTED, DROPPED, LOST, REPLACED, WAITING
 from grail.storage.store import DiskStore, MemoryStore
 from grail.types import OutPoint, Txid, TxOut
@@ -30,7 +30,7 @@ PARENT = spending(COIN)
 CHILD = spending(PARENT.outpoint(0), 900)
 RIVAL = Tx(2, (TxIn(COIN),), (TxOut(800, b"\x52"),))
 RAISED = spending(COIN, 700)
-REQUEST = request_of(PARENT)
+REQUEST = encode_signed_request(PARENT)
 
 
 @dataclass

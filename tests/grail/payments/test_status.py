@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 from grail.bitcoin.tx import Tx, TxIn
 from grail.payments.outbox import Outbox
-from grail.payments.records import Outgoing, Sent, request_of
+from grail.payments.records import Outgoing, Sent, encode_signed_request
 from grail.payments.sent_records import SentRecords
 from grail.payments.status import conflict_set, same_payment, status
 from grail.storage.store import MemoryStore
@@ -78,7 +78,7 @@ def test_S18_a_coin_of_the_conflict_set_excludes_the_earlier_transaction() -> No
         sent = {txid: Sent("payment", tx, 1, 100) for txid, tx in known.items()}
         coins = [at for at in outputs(*mempool.txs.values()) if not mempool.spender(at)]
         for earlier in (tx for txid, tx in known.items() if not mempool.is_live(txid)):
-            job = Outgoing("payment", request_of(earlier), 1)
+            job = Outgoing("payment", encode_signed_request(earlier), 1)
             displaced = not fit_one_chain(known, earlier, *mempool.txs.values())
             assert status(job, mempool, sent).displaced == displaced, seed  # type: ignore[arg-type]
             conflicts = conflict_set(job, mempool, sent)  # type: ignore[arg-type]
@@ -121,7 +121,9 @@ def test_the_status_of_a_lost_attempt_reads_no_record_of_another_payment() -> No
     outbox.read()
     mempool = Mempool({tx.txid: tx for tx in (FUNDING, rival, new)})
     reads.clear()
-    assert outbox.status(Outgoing("payment", request_of(lost), 1), mempool).by == rival.txid
+    assert (
+        outbox.status(Outgoing("payment", encode_signed_request(lost), 1), mempool).by == rival.txid
+    )
     assert reads == []
     assert outbox.status(old.txid, mempool).by == new.txid
     assert reads

@@ -126,7 +126,7 @@ def test_a_download_shows_its_progress(monkeypatch):
     monkeypatch.setattr(sys, "stderr", terminal)
     monkeypatch.setattr(progress, "DELAY", 0)
     monkeypatch.setitem(sys.modules, "ipykernel", None)
-    monkeypatch.setattr(progress, "shell", object)
+    monkeypatch.setattr(progress, "get_ipython_shell", object)
     monkeypatch.setattr(progress.CellLine, "say", lambda _, text: lines.append(text))
     fetch(Hosts("honest"), HashedFiles(), what="the key", shown=True)
     assert "the key" in terminal.getvalue()

@@ -13,7 +13,7 @@ from grail.payments.hints import PENDING_HINT
 from grail.quorum.health import judge_health
 from grail.quorum.readiness import ReadinessAnswers, ReadinessReport
 from grail.storage.network_file import NetworkFile, Operator
-from grail.storage.private_files import state_root
+from grail.storage.private_files import get_state_root
 
 KEYS = frozenset("abcd")
 CHAIN = SimpleNamespace(best="tip", blocks=100)
@@ -66,7 +66,7 @@ def test_a_shorter_chain_needs_enough_blocks_to_be_the_longest():
 
 def test_a_mining_command_is_advised_only_if_it_reaches_the_devnet(tmp_path):
     ahead = replace(READY, best=SimpleNamespace(hash="other", height=102))
-    in_state_folder = judge(state_root() / "devnet" / "lab", a=ahead, b=ahead)
+    in_state_folder = judge(get_state_root() / "devnet" / "lab", a=ahead, b=ahead)
     elsewhere = judge(tmp_path / "lab", a=ahead, b=ahead)
     assert "grail devnet mine 3 --name lab" in in_state_folder.hint
     assert "--name" not in elsewhere.hint

@@ -13,7 +13,7 @@ def test_an_error_has_its_cell_in_an_ipython_that_is_as_old_as_colabs(monkeypatc
     cell.write_text("x = 0\n1 / x\n")
     history = SimpleNamespace(input_hist_parsed=["", "import grail", "pass", cell.read_text()])
     shell = SimpleNamespace(compile=object(), history_manager=history)
-    monkeypatch.setattr(notebook, "shell", lambda: shell)
+    monkeypatch.setattr(notebook, "get_ipython_shell", lambda: shell)
     with pytest.raises(ZeroDivisionError) as failure:
         runpy.run_path(str(cell))
     assert notebook.place_of(failure.value) == "cell 3, line 2"

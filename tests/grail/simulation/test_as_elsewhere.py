@@ -143,8 +143,8 @@ def test_an_old_handle_says_so_once_in_each_cell(alice, vault, monkeypatch):
         callbacks={"pre_run_cell": hooks}, register=lambda _, f: hooks.append(f)
     )
     shell = SimpleNamespace(execution_count=0, events=events)
-    monkeypatch.setattr(notebook, "shell", lambda: shell)
-    monkeypatch.setattr(notebook, "note", notes.append)
+    monkeypatch.setattr(notebook, "get_ipython_shell", lambda: shell)
+    monkeypatch.setattr(notebook, "show_note", notes.append)
 
     def cell(app):
         shell.execution_count += 1

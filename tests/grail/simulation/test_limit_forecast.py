@@ -159,7 +159,7 @@ class Registry(grail.PooledApp):
 
 
 def test_first_entries_count_with_their_compressed_size(alice, monkeypatch):
-    class_size = len(pooled_compiler.packed_description(Registry))
+    class_size = len(pooled_compiler.pack_description(Registry))
     limit = class_size + 20_000
     monkeypatch.setattr(compression, "MAX_PACKED", limit)
     rng = random.Random(1)

@@ -15,7 +15,7 @@ from drivers import shell
 from grail.errors import Unavailable
 from grail.storage import network_file
 from grail.storage.devnet_problems import NODE_PROCESS, find_outage
-from grail.storage.network_file import ENDED, FILE, NetworkFile, folder_of, start_time
+from grail.storage.network_file import ENDED, FILE, NetworkFile, get_network_folder, start_time
 from grail_devnet.network.state import Claim
 
 
@@ -24,7 +24,7 @@ def file(monkeypatch):
     """The file of a devnet that has this process as its daemon, and no other processes."""
     with tempfile.TemporaryDirectory() as state:  # a socket's path must be short
         monkeypatch.setenv("XDG_STATE_HOME", state)
-        claim = Claim.take(folder_of("lab"), daemon=True)
+        claim = Claim.take(get_network_folder("lab"), daemon=True)
         path = claim.folder.path
         manager = os.getpid(), start_time(os.getpid())
         file = NetworkFile("lab", path, "regtest", "", path / "c", path / "c", (), manager, "t")

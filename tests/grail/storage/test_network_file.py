@@ -21,13 +21,13 @@ from grail.storage.network_file import (
     Operator,
     find,
     find_devnet_or_joined,
-    folder_of,
     get_joined_folder,
+    get_network_folder,
     load,
     running,
     start_time,
 )
-from grail.storage.private_files import private_folder
+from grail.storage.private_files import ensure_private_folder
 from grail.types import XOnlyKey
 
 
@@ -37,7 +37,7 @@ def state(monkeypatch, tmp_path) -> None:
 
 
 def network(name: str, manager: tuple[int, int] | None = None) -> NetworkFile:
-    folder = folder_of(name)
+    folder = get_network_folder(name)
     folder.mkdir(mode=0o700, exist_ok=True)
     operator = Operator("operator-01", XOnlyKey(b"\x01" * 32), "http://127.0.0.1:1", folder / "s")
     started = start_time(os.getpid())
@@ -111,7 +111,7 @@ def test_none_at_all() -> None:
 @pytest.mark.parametrize("name", ["", "..", "a/b", "A", "a" * 40, "-a", "a.b", "\n"])
 def test_D11_names_cannot_leave_the_folder(name) -> None:
     with pytest.raises(InvalidInput, match="devnet name"):
-        folder_of(name)
+        get_network_folder(name)
 
 
 def test_D22_a_file_in_the_current_folder_is_not_taken(monkeypatch, tmp_path) -> None:
@@ -196,7 +196,7 @@ def test_a_folder_that_was_moved_is_opened_where_it_is() -> None:
     saved = network("one")
     for path in (saved.node_cookie, saved.configuration, saved.operators[0].socket):
         path.write_text("here")
-    moved = saved.folder.rename(folder_of("two"))
+    moved = saved.folder.rename(get_network_folder("two"))
     found = load(moved)
     assert found.node_cookie == moved / "c"
     assert found.configuration == moved / "f"
@@ -206,7 +206,7 @@ def test_a_folder_that_was_moved_is_opened_where_it_is() -> None:
 def test_a_copy_of_a_running_networks_folder_is_another_network_that_does_not_run() -> None:
     saved = network("one")
     assert load(saved.folder).running
-    copied = load(Path(shutil.copytree(saved.folder, folder_of("two"))))
+    copied = load(Path(shutil.copytree(saved.folder, get_network_folder("two"))))
     assert not copied.running
     assert copied.configuration == copied.folder / "f"
     assert copied.operators[0].socket == copied.folder / "s"
@@ -216,7 +216,7 @@ def joined(name: str) -> NetworkFile:
     """A network that was joined by an invite."""
     like = network("model")
     shutil.rmtree(like.folder)
-    folder = private_folder(get_joined_folder() / name)
+    folder = ensure_private_folder(get_joined_folder() / name)
     made = replace(
         like,
         name=name,

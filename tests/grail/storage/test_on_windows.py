@@ -10,7 +10,12 @@ import pytest
 from grail.errors import InvalidInput, Unavailable
 from grail.storage import on_windows, private_files
 from grail.storage.output_files import write_files_atomically
-from grail.storage.private_files import create_private, private_folder, read_private, write_private
+from grail.storage.private_files import (
+    create_private,
+    ensure_private_folder,
+    read_private,
+    write_private,
+)
 from grail.storage.relative_paths import format_relative_path
 
 
@@ -23,9 +28,9 @@ def sleep(monkeypatch):
 
 def test_secrets_stay_in_the_users_profile(monkeypatch, tmp_path):
     monkeypatch.setattr(Path, "home", lambda: tmp_path / "ann")
-    assert private_folder(tmp_path / "ann" / "state").is_dir()
+    assert ensure_private_folder(tmp_path / "ann" / "state").is_dir()
     with pytest.raises(InvalidInput):
-        private_folder(tmp_path / "ann" / ".." / "anna")
+        ensure_private_folder(tmp_path / "ann" / ".." / "anna")
     with pytest.raises(InvalidInput):
         create_private(tmp_path / "key", b"secret")
     assert not list(tmp_path.glob("*key*"))
@@ -36,7 +41,7 @@ def test_secrets_stay_in_the_users_profile(monkeypatch, tmp_path):
 
 @pytest.mark.parametrize("name", ["con.json", "NUL", "com1.deposits.json"])
 def test_a_devices_name_is_rejected(tmp_path, name):
-    for use in (read_private, private_folder, lambda path: write_private(path, b"")):
+    for use in (read_private, ensure_private_folder, lambda path: write_private(path, b"")):
         with pytest.raises(InvalidInput):
             use(tmp_path / name)
     assert read_private(tmp_path / "conny.json") is None

@@ -20,8 +20,8 @@ from grail.storage.private_files import (
     cache_root,
     check_private,
     create_private,
-    private_folder,
-    state_root,
+    ensure_private_folder,
+    get_state_root,
     write_private,
 )
 from grail.wallet.account import Account
@@ -35,12 +35,12 @@ def test_roots_follow_the_xdg_specification(monkeypatch, tmp_path) -> None:
     monkeypatch.setenv("HOME", str(tmp_path))
     for variable in ("XDG_STATE_HOME", "XDG_CACHE_HOME"):
         monkeypatch.delenv(variable, raising=False)
-    assert state_root() == tmp_path / ".local/state/grail-pro"
+    assert get_state_root() == tmp_path / ".local/state/grail-pro"
     assert cache_root() == tmp_path / ".cache/grail-pro"
     monkeypatch.setenv("XDG_STATE_HOME", "/somewhere")
-    assert str(state_root()) == "/somewhere/grail-pro"
+    assert str(get_state_root()) == "/somewhere/grail-pro"
     monkeypatch.setenv("XDG_STATE_HOME", "relative")  # the specification has these ignored
-    assert state_root() == tmp_path / ".local/state/grail-pro"
+    assert get_state_root() == tmp_path / ".local/state/grail-pro"
 
 
 def test_a_user_without_a_home_is_told_what_to_set(monkeypatch) -> None:
@@ -52,18 +52,18 @@ def test_a_user_without_a_home_is_told_what_to_set(monkeypatch) -> None:
     monkeypatch.setattr(Path, "home", homeless)
     monkeypatch.delenv("XDG_STATE_HOME", raising=False)
     with pytest.raises(InvalidInput, match="this user has no home folder") as caught:
-        state_root()
+        get_state_root()
     assert "XDG_STATE_HOME" in caught.value.hint
 
 
 def test_D8_a_folder_is_made_closed_whatever_the_umask(tmp_path) -> None:
     before = os.umask(0)
     try:
-        folder = private_folder(tmp_path / "a" / "b")
+        folder = ensure_private_folder(tmp_path / "a" / "b")
     finally:
         os.umask(before)
     assert mode(folder) == 0o700
-    assert private_folder(folder) == folder
+    assert ensure_private_folder(folder) == folder
 
 
 @pytest.mark.parametrize("bad", [0o750, 0o705, 0o777])
@@ -71,7 +71,7 @@ def test_D8_a_folder_open_to_others_is_refused(tmp_path, bad) -> None:
     (tmp_path / "a").mkdir()
     (tmp_path / "a").chmod(bad)
     with pytest.raises(InvalidInput, match="expected 0700") as caught:
-        private_folder(tmp_path / "a")
+        ensure_private_folder(tmp_path / "a")
     assert caught.value.hint.startswith("chmod 700")
 
 
@@ -79,7 +79,7 @@ def test_D8_a_link_in_place_of_a_folder_is_refused(tmp_path) -> None:
     (tmp_path / "real").mkdir(mode=0o700)
     (tmp_path / "link").symlink_to(tmp_path / "real")
     with pytest.raises(InvalidInput, match="a link or a file"):
-        private_folder(tmp_path / "link")
+        ensure_private_folder(tmp_path / "link")
     (tmp_path / "file").touch()
     with pytest.raises(InvalidInput, match="a link or a file"):
         check_private(tmp_path / "file")
@@ -90,7 +90,7 @@ def test_D8_another_users_folder_is_refused(tmp_path) -> None:
     (tmp_path / "a").mkdir(mode=0o700)
     os.chown(tmp_path / "a", 12345, 12345)
     with pytest.raises(InvalidInput, match="belongs to user 12345"):
-        private_folder(tmp_path / "a")
+        ensure_private_folder(tmp_path / "a")
 
 
 def test_a_missing_folder_is_a_typed_error(tmp_path) -> None:
@@ -182,11 +182,11 @@ def test_a_key_and_its_name_are_on_the_disk_itself(tmp_path, monkeypatch) -> Non
 
 def test_D18_a_half_that_another_container_writes_is_left_alone(tmp_path, monkeypatch) -> None:
     """Its writer's number says nothing here; that its lock is held does."""
-    folder, real = private_folder(tmp_path / "state"), os.fsync
+    folder, real = ensure_private_folder(tmp_path / "state"), os.fsync
     stranger = 1 << 30  # above all numbers that Linux gives
 
     def meanwhile(handle: int) -> None:
-        private_folder(folder)  # the other container opens the folder at this moment
+        ensure_private_folder(folder)  # the other container opens the folder at this moment
         real(handle)
 
     monkeypatch.setattr(os, "getpid", lambda: stranger)
@@ -194,12 +194,12 @@ def test_D18_a_half_that_another_container_writes_is_left_alone(tmp_path, monkey
     create_private(folder / "alice.json", b"key")
     assert (folder / "alice.json").read_bytes() == b"key"
     (folder / f".bob.json.{stranger}.0123abcd").touch()  # this one's writer was killed
-    private_folder(folder)
+    ensure_private_folder(folder)
     assert [path.name for path in folder.iterdir()] == ["alice.json"]
 
 
 def test_kill_9_while_writing_leaves_the_old_file_whole_and_its_half_is_swept(tmp_path) -> None:
-    folder = private_folder(tmp_path / "state")
+    folder = ensure_private_folder(tmp_path / "state")
     kept, key = folder / "kept", folder / "alice.json"
     write_private(kept, b"old")
     for path in (kept, key):
@@ -211,7 +211,7 @@ def test_kill_9_while_writing_leaves_the_old_file_whole_and_its_half_is_swept(tm
     # a writer that lives is left alone, and so is what nobody of ours wrote
     (folder / f".other.{os.getpid()}.0123abcd").touch()
     (folder / ".hidden").touch()
-    private_folder(folder)
+    ensure_private_folder(folder)
     left = {path.name for path in folder.iterdir()}
     assert left == {"kept", f".other.{os.getpid()}.0123abcd", ".hidden"}
     Account.create(key, REGTEST)  # half a key stands in nobody's way

@@ -12,9 +12,14 @@ from hypothesis import strategies as st
 
 from grail.errors import InvalidInput
 from grail.types import OutPoint, Txid
-from grail.user_input.name_checks import at_a_glance, nearest
-from grail.user_input.pasted_text import address, outpoint, pasted, txid
-from grail.user_input.quantities import advice, at_least, parse_payment, whole
+from grail.user_input.name_checks import fold_lookalikes, suggest_nearest_name
+from grail.user_input.pasted_text import (
+    clean_pasted_text,
+    read_pasted_address,
+    read_pasted_outpoint,
+    txid,
+)
+from grail.user_input.quantities import at_least, make_number_hint, parse_payment, read_integer
 from grail.user_input.saved_files import decode_json_file, saved_base64, saved_hex
 from grail.user_input.text_files import decode_text
 
@@ -47,14 +52,14 @@ ADDRESS = "bcrt1pewg03wppv79kg4zz3m5hveuehpef4ukrydn3yuzwrlfqq7dvrsjqhxtz78"
 )
 def test_what_is_no_whole_number_is_answered_with_what_to_write(number: object, hint: str) -> None:
     with pytest.raises(InvalidInput, match="expected whole sats, digits only") as caught:
-        whole(number)
+        read_integer(number)
     assert caught.value.hint.startswith(hint)
     assert len(str(caught.value)) < 160
 
 
 def test_a_fraction_of_units_is_no_amount_in_bitcoin() -> None:
     with pytest.raises(InvalidInput) as caught:
-        whole(0.5, "units")
+        read_integer(0.5, "units")
     assert "BTC" not in caught.value.hint
 
 
@@ -93,11 +98,11 @@ def test_what_is_no_txid_is_one_error(text: str) -> None:
 def test_an_output_is_a_txid_and_its_place() -> None:
     expected = OutPoint(Txid.from_hex(TXID), 7)
     for text in (f"{TXID}:7", f" 0x{TXID}:7 ", f"{TXID.upper()}:7"):
-        assert outpoint(text) == expected
+        assert read_pasted_outpoint(text) == expected
     with pytest.raises(InvalidInput, match="alone, expected TXID:VOUT"):
-        outpoint(TXID)
+        read_pasted_outpoint(TXID)
     with pytest.raises(InvalidInput, match="index 9999999999"):
-        outpoint(f"{TXID}:9999999999")
+        read_pasted_outpoint(f"{TXID}:9999999999")
 
 
 @pytest.mark.parametrize(
@@ -115,13 +120,13 @@ def test_an_output_is_a_txid_and_its_place() -> None:
     ids=ascii,
 )
 def test_an_address_as_it_is_pasted(text: str) -> None:
-    assert address(text) == ADDRESS
+    assert read_pasted_address(text) == ADDRESS
 
 
 @pytest.mark.parametrize("query", ["%72eq-x=1", "label=a&amp;req-x=1", "label=#1&REQ-x"])
 def test_a_required_parameter_is_found_however_it_is_escaped(query: str) -> None:
     with pytest.raises(InvalidInput, match="unsupported"):
-        address(f"bitcoin:{ADDRESS}?{query}")
+        read_pasted_address(f"bitcoin:{ADDRESS}?{query}")
 
 
 @pytest.mark.parametrize(
@@ -133,7 +138,9 @@ def test_the_amount_of_a_link_is_read_as_in_any_uri(query: str) -> None:
 
 def test_a_link_that_wants_more_than_an_address_says_is_refused() -> None:
     with pytest.raises(InvalidInput, match="a link to an address and no more"):
-        address(f"bitcoin:{ADDRESS}?req-somethingyoudontunderstand=50")  # BIP 21's own example
+        read_pasted_address(
+            f"bitcoin:{ADDRESS}?req-somethingyoudontunderstand=50"
+        )  # BIP 21's own example
 
 
 SAVED = {
@@ -198,16 +205,18 @@ def test_base64_in_lines_and_quotes() -> None:
     [("alcie", "alice"), ("Alice", "alice"), ("allice", "alice"), ("BOB", "bob"), ("zoe", "")],
 )
 def test_the_likeliest_name_is_asked_for(name: str, meant: str) -> None:
-    assert nearest(name, ["alice", "bob", "carol"]) == (f"did you mean {meant}?" if meant else "")
+    assert suggest_nearest_name(name, ["alice", "bob", "carol"]) == (
+        f"did you mean {meant}?" if meant else ""
+    )
 
 
 def test_a_name_loses_what_stands_round_it_only() -> None:
-    assert pasted(" \u201cMy TOK\u201d\n") == "My TOK"
+    assert clean_pasted_text(" \u201cMy TOK\u201d\n") == "My TOK"
 
 
 def test_names_that_look_alike_are_one_at_a_glance() -> None:
-    assert len({at_a_glance(name) for name in ("LOANS1", "loansl", "L0ansI", "10ANS1")}) == 1
-    assert at_a_glance("LOANS") != at_a_glance("LOAMS")
+    assert len({fold_lookalikes(name) for name in ("LOANS1", "loansl", "L0ansI", "10ANS1")}) == 1
+    assert fold_lookalikes("LOANS") != fold_lookalikes("LOAMS")
 
 
 @pytest.mark.parametrize(
@@ -238,14 +247,16 @@ def test_a_link_with_an_unclear_amount_is_refused(amount):
 
 
 def test_a_point_before_three_digits_has_two_meanings():
-    assert re.findall(r"write (\d+)", advice("1.000")) == ["1000", "100000000"]
-    assert re.findall(r"write (\d+)", advice("1.000", "units")) == ["1000"]
-    assert re.findall(r"write (\d+)", advice("1.000.000")) == ["1000000"]
+    assert re.findall(r"write (\d+)", make_number_hint("1.000")) == ["1000", "100000000"]
+    assert re.findall(r"write (\d+)", make_number_hint("1.000", "units")) == ["1000"]
+    assert re.findall(r"write (\d+)", make_number_hint("1.000.000")) == ["1000000"]
 
 
 @pytest.mark.parametrize("text", ["1 000,500", "1'000,500", "0,005"])
 def test_no_hint_reads_a_decimal_comma_as_a_separator_of_thousands(text):
-    assert re.findall(r"write (\d+)", advice(text)) == (["500000"] if text == "0,005" else [])
+    assert re.findall(r"write (\d+)", make_number_hint(text)) == (
+        ["500000"] if text == "0,005" else []
+    )
 
 
 @pytest.mark.parametrize(

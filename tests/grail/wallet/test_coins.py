@@ -17,7 +17,7 @@ from grail.wallet.coins import (
     WAIT,
     Balance,
     Coin,
-    plain,
+    list_plain_coins,
     refuse_burn,
     select_sats,
     select_units,
@@ -81,7 +81,7 @@ def test_C8_spending_charms_without_a_spell_needs_a_word(coins: list[Coin]) -> N
         with pytest.raises(WouldBurn):
             refuse_burn(coins, burn=False)
     refuse_burn(coins, burn=True)
-    refuse_burn(plain(coins), burn=False)
+    refuse_burn(list_plain_coins(coins), burn=False)
 
 
 @given(wallets)

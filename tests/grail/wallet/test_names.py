@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from grail.errors import DecodeError, InvalidInput
 from grail.protocol.charms.app import App, Contract
 from grail.storage.store import DiskStore, MemoryStore
-from grail.user_input.name_checks import at_a_glance
+from grail.user_input.name_checks import fold_lookalikes
 from grail.wallet import class_names
 from grail.wallet.account import check_name
 from grail.wallet.names import Labels
@@ -228,7 +228,7 @@ def test_names_given_one_by_one_are_known_as_if_read_from_the_file(steps) -> Non
     assert read.names == ("zkBTC", *(n for n in labels.names if labels.find(n) != ZKBTC))
     assert [read.show(app) for app in apps] == [labels.show(app) for app in apps]
     for name, _number, _free in steps:
-        similar = [each for each in labels.names if at_a_glance(each) == at_a_glance(name)]
+        similar = [each for each in labels.names if fold_lookalikes(each) == fold_lookalikes(name)]
         assert list(labels.resembling(name)) == similar
 
 

@@ -140,7 +140,7 @@ def test_changed_code_verifies_again(verifier, tmp_path, monkeypatch) -> None:
     for text in ("old", "new"):
         (tmp_path / "codec.py").write_text(text)
         judge_with_cache(book.swap())
-    monkeypatch.setattr(spell_cache, "compiler_digest", lambda: b"another extension")
+    monkeypatch.setattr(spell_cache, "compute_compiler_digest", lambda: b"another extension")
     judge_with_cache(book.swap())
     assert verifier.call_count == 3
 

@@ -23,7 +23,7 @@ def list_frames(cell):
 def test_vs_code_gets_the_direct_address(monkeypatch, jupyter_prefix, cell_id, variables):
     request = {"metadata": {"cellId": cell_id}}
     shell = SimpleNamespace(user_ns=variables, execution_count=1, get_parent=lambda: request)
-    monkeypatch.setattr(notebook, "shell", lambda: shell)
+    monkeypatch.setattr(notebook, "get_ipython_shell", lambda: shell)
     cell = render_web_ui_cell(8000, "secret", jupyter_prefix)
     assert list_frames(cell) == ["http://localhost:8000/secret/"]
     assert "port 8000" in cell

@@ -18,13 +18,15 @@ from grail.errors import InvalidInput, Unavailable
 from grail.page.views import VIEWS
 from grail.web.listener import _reserve_ipv6_port, bind_sockets
 from grail.web.server import Page
-from grail.web.site import Action, PageRequest, PageResponse, View, section
+from grail.web.site import Action, PageRequest, PageResponse, View, render_section
 
 SENT: list[Mapping[str, Any]] = []
 
 
 async def hello(visit: PageRequest) -> PageResponse:
-    return PageResponse("Hello", [section("hello", tag("p", f"{visit.session.file.name} {SENT}"))])
+    return PageResponse(
+        "Hello", [render_section("hello", tag("p", f"{visit.session.file.name} {SENT}"))]
+    )
 
 
 async def save(visit: PageRequest) -> str | Mapping[str, Any]:

@@ -16,8 +16,8 @@ from grail.errors import InvalidInput, Unsatisfied
 from grail.zk.circuit import Circuit, Field, Provable, assert_product
 from grail.zk.gadgets.bits import Bool
 from grail.zk.gadgets.integers import UInt
-from grail.zk.location import centered, unsatisfied
-from grail.zk.r1cs import MODULUS, inverse
+from grail.zk.location import center_field_element, make_unsatisfied_error
+from grail.zk.r1cs import MODULUS, invert_field_element
 
 MISUSES: dict[str, Callable[[Any, Any], object]] = {
     "if": lambda x, _: 1 if x else 2,
@@ -154,7 +154,7 @@ def test_zero_has_no_inverse() -> None:
     with pytest.raises(InvalidInput):
         Field.constant(0).inverse()
     with pytest.raises(InvalidInput):
-        inverse(MODULUS)
+        invert_field_element(MODULUS)
 
 
 def test_values_of_two_circuits_do_not_mix() -> None:
@@ -191,8 +191,8 @@ def test_long_sums_become_one_wire() -> None:
 
 
 def test_centered_reads_as_people_do() -> None:
-    assert centered(MODULUS - 3) == -3
-    assert centered(3) == 3
+    assert center_field_element(MODULUS - 3) == -3
+    assert center_field_element(3) == 3
     circuit = Circuit()
     circuit.private("x").assert_equal(5)
     with pytest.raises(Unsatisfied, match="x = -1, right = 5") as caught:
@@ -201,6 +201,8 @@ def test_centered_reads_as_people_do() -> None:
 
 
 def test_a_difference_below_zero_is_explained() -> None:
-    error = unsatisfied("the difference is below zero", "app.py", 3, {"debt": 5, "amount": 8})
+    error = make_unsatisfied_error(
+        "the difference is below zero", "app.py", 3, {"debt": 5, "amount": 8}
+    )
     assert str(error) == "app.py:3: the difference is below zero (debt = 5, amount = 8)"
     assert error.hint.startswith("unsigned integer underflow")

@@ -17,7 +17,7 @@ from grail.protocol.attestation.chain import Root
 from grail_devnet.aws.kms_keys import REGION, KmsKey, build_key_policy
 from grail_devnet.aws.kms_service import LOOPBACK, KmsServer, create_settings
 from grail_devnet.aws.nsm_authority import Authority
-from grail_devnet.aws.nsm_module import EmulatedModule, now
+from grail_devnet.aws.nsm_module import EmulatedModule, read_system_clock
 from grail_enclave.kms.key_service import KeyService, new_recipient
 from grail_enclave.system.host_calls import KeyAccess
 from grail_enclave.system.nsm import Module
@@ -28,7 +28,7 @@ CONTEXT = {"grail:network": "00", "grail:operator": "01"}
 
 @pytest.fixture(scope="module")
 def authority():
-    return Authority.draw(now())
+    return Authority.draw(read_system_clock())
 
 
 @pytest.fixture(scope="module")
@@ -146,7 +146,7 @@ def test_P22_an_empty_first_page_of_grants_is_rejected(service, authority, key, 
 
 
 def test_the_host_cannot_stand_for_the_key_service(service, authority, key):
-    other = Authority.draw(now())
+    other = Authority.draw(read_system_clock())
     with pytest.raises(InvalidInput, match="not the one that the configuration names"):
         enclave(service, authority, key, root=other.root_pem.decode())
     with pytest.raises(Unavailable, match="CERTIFICATE_VERIFY_FAILED"):

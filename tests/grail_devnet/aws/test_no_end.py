@@ -16,9 +16,9 @@ from grail.protocol.attestation.attested import attested
 from grail.protocol.attestation.root import Root
 from grail_devnet.aws import kms_service
 from grail_devnet.aws.nsm_authority import Authority, issue_server
-from grail_devnet.aws.nsm_module import EmulatedModule, now
+from grail_devnet.aws.nsm_module import EmulatedModule, read_system_clock
 from grail_devnet.image import launch
-from grail_devnet.image.measure import measure
+from grail_devnet.image.measure import measure_image
 from grail_enclave.system.nsm import Module
 
 YEARS = [1, 5, 30]
@@ -52,19 +52,26 @@ def document(module: EmulatedModule) -> bytes:
 
 @pytest.mark.parametrize("years", YEARS)
 def test_a_new_networks_certificates_are_valid_for_any_verifier(years):
-    authority, then = Authority.draw(now()), now() + years * YEAR + timedelta(days=1)
+    authority = Authority.draw(read_system_clock())
+    then = read_system_clock() + years * YEAR + timedelta(days=1)
     module = EmulatedModule.draw(authority, MEASUREMENT.pcrs)
     module.clock = lambda: then
     assert attested(document(module), Root.from_pem(authority.root_pem)).time.year == then.year
-    for each in (*module.instance.chain, issue_server(authority.zone, now()).certificate):
+    for each in (
+        *module.instance.chain,
+        issue_server(authority.zone, read_system_clock()).certificate,
+    ):
         assert each.not_valid_after_utc > then
 
 
 def test_A11_an_emulated_leaf_still_expires_and_so_do_the_authorities_of_other_roots():
-    authority = Authority.draw(now())
+    authority = Authority.draw(read_system_clock())
     module = EmulatedModule.draw(authority, MEASUREMENT.pcrs)
-    leaf = module._get_or_renew_leaf(now())
-    module.clock, module._get_or_renew_leaf = lambda: now() + timedelta(hours=4), lambda _: leaf
+    leaf = module._get_or_renew_leaf(read_system_clock())
+    module.clock, module._get_or_renew_leaf = (
+        lambda: read_system_clock() + timedelta(hours=4),
+        lambda _: leaf,
+    )
     other = Forger(chain({"zone": Level(last=Level.first)}))
     for raw, root in (
         (document(module), Root.from_pem(authority.root_pem)),
@@ -82,7 +89,7 @@ def stored(tmp_path_factory):
     for years in YEARS:
         folder = tmp_path_factory.mktemp("kms")
         with certificates_made(years):
-            authority = Authority.draw(now())
+            authority = Authority.draw(read_system_clock())
             module = EmulatedModule.draw(authority, MEASUREMENT.pcrs)
             kms_service.create_settings(folder, authority, 0)
         servers.append(server := kms_service.KmsServer(folder))
@@ -96,9 +103,9 @@ def stored(tmp_path_factory):
 
 def verdicts(image, stored, *arguments):
     done = subprocess.run(
-        launch.command(image, image.folder, *arguments),
+        launch.build_python_command(image, image.folder, *arguments),
         input=stored,
-        env=launch.environment(image.folder),
+        env=launch.build_environment(image.folder),
         capture_output=True,
         text=True,
         check=False,
@@ -116,14 +123,14 @@ def test_an_enclave_of_an_earlier_release_does_so_as_it_is_launched(image, store
         make_old(folder)
         (folder / "app" / "checks.py").write_text(ENCLAVE)
 
-    old = measure(Copies(image, tmp_path).of(edit))
+    old = measure_image(Copies(image, tmp_path).of(edit))
     assert verdicts(old, stored, "-c", ENCLAVE) == ["AttestationInvalid", "Unavailable"] * 3
     assert verdicts(old, stored, "-m", "checks") == ["accepted"] * 6
     old.check()
 
 
 def test_an_image_of_this_release_runs_no_code_but_its_own(image):
-    assert launch.command(image, image.folder, "-m", "grail_enclave")[-2:] == [
+    assert launch.build_python_command(image, image.folder, "-m", "grail_enclave")[-2:] == [
         "-m",
         "grail_enclave",
     ]

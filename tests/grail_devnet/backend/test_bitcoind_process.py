@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from grail.errors import InvalidInput, Unavailable
-from grail_devnet.backend.bitcoind_process import command, explain, free_ports
+from grail_devnet.backend.bitcoind_process import build_command, explain, reserve_free_ports
 
 FULL = """2026-12-22T05:32:40Z init message: Done loading
 2026-12-22T05:32:41Z Error: A fatal internal error occurred: Disk space is too low!
@@ -35,13 +35,13 @@ def test_other_errors_keep_their_own_hint() -> None:
 
 @pytest.mark.parametrize("again", [False, True])
 def test_the_node_runs_no_self_tests_that_grow_with_its_chain(tmp_path: Path, again: bool) -> None:
-    options = command(Path("bitcoind"), tmp_path / "node", 18_443, again=again)
+    options = build_command(Path("bitcoind"), tmp_path / "node", 18_443, again=again)
     assert {"-checkblockindex=0", "-checkmempool=0"} <= set(options)
 
 
 def test_a_free_port_is_given_to_nobody_else_until_its_server_listens() -> None:
     """Of three networks that started at once, one in thirty times two had drawn the same port."""
-    with free_ports(1) as (port,):
+    with reserve_free_ports(1) as (port,):
         with socket.socket() as other, pytest.raises(OSError, match="in use"):
             other.bind(("127.0.0.1", port))
         server = socket.create_server(("127.0.0.1", port))
@@ -53,5 +53,5 @@ def test_the_connection_limit_is_raised_in_the_file_that_old_nodes_tolerate(tmp_
     settings = tmp_path / "bitcoin.conf"
     settings.write_text("[regtest]\ndebug=rpc\n")
     for _ in range(2):
-        assert "rpcmaxconnections" not in " ".join(command(Path("bitcoind"), tmp_path, 1))
+        assert "rpcmaxconnections" not in " ".join(build_command(Path("bitcoind"), tmp_path, 1))
         assert settings.read_text() == "rpcmaxconnections=256\n[regtest]\ndebug=rpc\n"

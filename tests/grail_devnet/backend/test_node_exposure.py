@@ -7,13 +7,13 @@ import signal
 import subprocess
 from pathlib import Path
 
-from grail_devnet.backend.bitcoind_process import command
+from grail_devnet.backend.bitcoind_process import build_command
 from grail_devnet.backend.processes import LAUNCH_SCRIPT
 
 
 def test_D4_D17_the_node_answers_its_owner_on_loopback(tmp_path: Path) -> None:
     """RPC on loopback alone, the cookie for its owner, no peers, no broadcast of any other address."""
-    given = command(Path("/bin/bitcoind"), tmp_path / "node", 18_443)
+    given = build_command(Path("/bin/bitcoind"), tmp_path / "node", 18_443)
     options: dict[str, list[str]] = {}
     for argument in given[1:]:
         name, _, value = argument.partition("=")

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from grail_devnet.backend import relay
-from grail_devnet.backend.bitcoind_process import free_ports
+from grail_devnet.backend.bitcoind_process import reserve_free_ports
 
 RELAY = [sys.executable, "-m", "grail_devnet.relay"]
 
@@ -46,7 +46,7 @@ def test_what_a_command_asks_of_a_peer_goes_to_the_peers_container(
     settings = tmp_path / "host.json"
 
     async def played() -> None:
-        with free_ports(4) as (own, peer, inner, outer):
+        with reserve_free_ports(4) as (own, peer, inner, outer):
             monkeypatch.setattr(relay, "EXTERNAL_PORT", outer)
             settings.write_text(f'{{"url": "http://127.0.0.1:{own}"}}')
             async with asyncio.timeout(30):
@@ -68,7 +68,7 @@ def test_what_a_command_asks_of_a_peer_goes_to_the_peers_container(
 
 def test_a_peer_that_is_gone_ends_the_connection() -> None:
     async def played() -> bytes:
-        with free_ports(2) as (port, nobody):
+        with reserve_free_ports(2) as (port, nobody):
             async with asyncio.timeout(30):
                 joined = relay.make_forwarder("127.0.0.1", nobody)
                 server = await asyncio.start_server(joined, "127.0.0.1", port)

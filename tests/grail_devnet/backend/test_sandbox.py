@@ -18,7 +18,7 @@ from grail_devnet.backend import sandbox, seccomp_filter
 from grail_devnet.backend.processes import ProcessBackend
 from grail_devnet.backend.sandbox import Sandbox
 from grail_devnet.image import launch
-from grail_devnet.image.measure import Image, measure
+from grail_devnet.image.measure import Image, measure_image
 
 Inside = Callable[[str], Any]
 
@@ -102,7 +102,9 @@ def test_no_file_of_the_machine(inside: Inside, image: Image, run_folder: Path) 
 
 @needs_all
 def test_its_image_cannot_be_written_to(inside: Inside, image: Image) -> None:
-    image = measure(image.folder)  # other tests copy it by hard links, which changes files' times
+    image = measure_image(
+        image.folder
+    )  # other tests copy it by hard links, which changes files' times
     targets = ["/image/app/grail/codec.py", "/image/new", "/new", "/image/python3"]
     write = "lambda name: os.close(os.open(name, os.O_WRONLY | os.O_CREAT))"
     found = inside(f"[tried({write}, each) for each in {targets}]")

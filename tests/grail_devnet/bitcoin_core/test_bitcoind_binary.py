@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 
 from grail.errors import DecodeError, InvalidInput, NodeUnfit, Unavailable
-from grail.storage.private_files import private_folder
+from grail.storage.private_files import ensure_private_folder
 from grail_devnet.bitcoin_core import bitcoind_binary, node_build, node_release
 from grail_devnet.local.node import calls
 
@@ -222,7 +222,7 @@ def test_a_release_that_is_not_there_is_unavailable(machine) -> None:
 
 @pytest.mark.parametrize("version", ["30.2", "31.1"])
 def test_the_previous_release_serves_only_until_the_download_works(monkeypatch, version) -> None:
-    folder = private_folder(bitcoind_binary.cache_root() / "bitcoind")
+    folder = ensure_private_folder(bitcoind_binary.cache_root() / "bitcoind")
     previous = script(folder / f"release-{version}-{node_release.target()}", "exit 0")
     messages: list[str] = []
     with serving(b"", 503) as url:
@@ -301,7 +301,7 @@ def test_a_setting_that_prevents_the_download_leads_to_the_build(monkeypatch, na
 
 
 def test_a_full_disk_is_a_plain_error_and_leaves_no_part(machine, monkeypatch) -> None:
-    folder = private_folder(bitcoind_binary.cache_root() / "bitcoind")
+    folder = ensure_private_folder(bitcoind_binary.cache_root() / "bitcoind")
     name = f"release-{node_release.VERSION}-{node_release.target()}.part"
     (folder / name).symlink_to("/dev/full")
     release = archive(b"new")

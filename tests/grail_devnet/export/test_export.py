@@ -11,7 +11,12 @@ import pytest
 import yaml
 
 from grail.errors import InvalidInput, Unavailable
-from grail.storage.private_files import check_private, private_folder, read_private, write_private
+from grail.storage.private_files import (
+    check_private,
+    ensure_private_folder,
+    read_private,
+    write_private,
+)
 from grail_devnet.export.compose import build_compose_file
 from grail_devnet.export.kubernetes import CALLERS, build_manifests
 from grail_devnet.export.plan import (
@@ -88,7 +93,7 @@ def test_a_pod_starts_again_on_a_volume_whose_driver_ignores_the_policy(tmp_path
     """The lab's command line, after what a kubelet does to a volume (pkg/volume/volume_linux.go)."""
     volume, seed, outside = (
         tmp_path / "state",
-        private_folder(tmp_path / "seed/lab"),
+        ensure_private_folder(tmp_path / "seed/lab"),
         tmp_path / "x",
     )
     write_private(seed / "network.json", b"{}")
@@ -101,7 +106,7 @@ def test_a_pod_starts_again_on_a_volume_whose_driver_ignores_the_policy(tmp_path
     line = [f"{tmp_path}{each}" if each.startswith("/") else each for each in lab[1:]]
     del line[line.index("--port") : line.index("--port") + 2]  # it would listen on all addresses
     subprocess.run([sys.executable, *line], check=True)
-    wallets = private_folder(volume / "grail-pro/wallets")  # beside the seed's copy
+    wallets = ensure_private_folder(volume / "grail-pro/wallets")  # beside the seed's copy
     write_private(wallets / "alice", b"key")
 
     for path in (volume, *volume.rglob("*")):

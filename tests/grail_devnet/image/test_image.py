@@ -22,7 +22,7 @@ from grail.protocol.attestation.verifier import Measurement, Policy
 from grail_devnet.backend import sandbox
 from grail_devnet.image import build, launch
 from grail_devnet.image.elf import soname
-from grail_devnet.image.measure import Image, manifest, measure
+from grail_devnet.image.measure import Image, manifest, measure_image
 
 CONFIG = b'{"operators": 16}'
 
@@ -51,7 +51,7 @@ PLATFORM, APPLICATION = {0, 1}, {0, 2}
 
 
 def one_byte(image: Image, copies: Copies, path: str, registers: set[int]) -> None:
-    changed = measure(copies.with_bytes(path))
+    changed = measure_image(copies.with_bytes(path))
     assert {i for i in range(3) if changed.pcrs[i] != image.pcrs[i]} == registers, path
     not_let_in(image, changed.measurement(CONFIG), 0)
 
@@ -103,7 +103,8 @@ def test_A2_A13_a_configuration_that_nobody_measured(image: Image) -> None:
 
 
 def test_A16_an_image_that_is_dropped_from_the_policy(image: Image, copies: Copies) -> None:
-    old, new = image.measurement(), measure(copies.with_bytes("app/grail/codec.py")).measurement()
+    old = image.measurement()
+    new = measure_image(copies.with_bytes("app/grail/codec.py")).measurement()
     root = Root.from_pem(AUTHORITY.root_pem)
     both, later = Policy(root, (old, new)), Policy(root, (new,))
     for each in (old, new):
@@ -139,7 +140,7 @@ def _moved(folder: Path) -> None:
 def test_A2_a_file_more_or_less_another_name_or_mode(
     image: Image, copies: Copies, edit: Callable[[Path], None]
 ) -> None:
-    not_let_in(image, measure(copies.of(edit)).measurement(CONFIG), 0)
+    not_let_in(image, measure_image(copies.of(edit)).measurement(CONFIG), 0)
 
 
 def test_A2_links_and_devices_are_not_measured(copies: Copies) -> None:
@@ -150,13 +151,13 @@ def test_A2_links_and_devices_are_not_measured(copies: Copies) -> None:
         lambda folder: os.mkfifo(folder / "app" / "x.py"),
     ):
         with pytest.raises(InvalidInput, match="neither a file nor a folder"):
-            measure(copies.of(edit))
+            measure_image(copies.of(edit))
 
 
 def test_A2_files_that_change_after_they_were_measured(copies: Copies) -> None:
     """The times are set back and the bytes too: the kernel's time of the change is not."""
     folder = copies.with_bytes("app/grail/codec.py", lambda raw: raw)
-    found, file = measure(folder), folder / "app" / "grail" / "codec.py"
+    found, file = measure_image(folder), folder / "app" / "grail" / "codec.py"
     found.check()
     raw, before = file.read_bytes(), file.stat()
     file.chmod(0o600)
@@ -186,7 +187,7 @@ def test_F20_U2_the_same_files_measure_the_same_elsewhere(image: Image, tmp_path
     """
     other = image_in(tmp_path)
     different = {e.path for e in set(other.entries) ^ set(image.entries)}
-    launch.removed(other.folder)
+    launch.remove_folder(other.folder)
     assert different == set()
 
 
@@ -194,8 +195,8 @@ def test_F20_U2_the_same_files_measure_the_same_elsewhere(image: Image, tmp_path
 
 
 def run(image: Image, code: str) -> subprocess.CompletedProcess[str]:
-    command = launch.command(image, image.folder, "-c", code)
-    environment = launch.environment(image.folder)
+    command = launch.build_python_command(image, image.folder, "-c", code)
+    environment = launch.build_environment(image.folder)
     return subprocess.run(
         command, capture_output=True, text=True, env=environment, cwd="/", check=False
     )
@@ -253,13 +254,13 @@ def test_A2_no_library_of_the_machines_is_loaded_into_it(image: Image, tmp_path:
     mapped = [
         subprocess.run(
             ["bwrap", *etc, "--", *command],
-            env=launch.environment(image.folder),
+            env=launch.build_environment(image.folder),
             capture_output=True,
             text=True,
             check=True,
         ).stdout
         for command in (
-            launch.command(image, image.folder, "-c", maps),
+            launch.build_python_command(image, image.folder, "-c", maps),
             [sys.executable, "-c", maps],
         )
     ]
@@ -270,14 +271,16 @@ def test_A2_U13_the_users_environment_adds_nothing(image: Image, tmp_path: Path)
     """Paths and hooks of the environment, a module in the current folder, a user's site."""
     (tmp_path / "sitecustomize.py").write_text("print('hooked')")
     (tmp_path / "secrets.py").write_text("print('shadowed')")
-    command = launch.command(image, image.folder, "-c", "import secrets, grail_enclave.__main__")
+    command = launch.build_python_command(
+        image, image.folder, "-c", "import secrets, grail_enclave.__main__"
+    )
     done = subprocess.run(
         command,
         capture_output=True,
         text=True,
         cwd=tmp_path,
         env={
-            **launch.environment(image.folder),
+            **launch.build_environment(image.folder),
             "PYTHONPATH": str(tmp_path),
             "PYTHONHOME": str(tmp_path),
             "PYTHONSTARTUP": str(tmp_path / "secrets.py"),
@@ -338,7 +341,7 @@ def test_the_image_holds_the_enclave_and_its_dependencies_alone(image: Image) ->
 
 def test_a_build_that_fails_says_why(image: Image) -> None:
     with pytest.raises(Unavailable, match="cannot be made: FileExistsError"):
-        launch.made(image.folder)
+        launch.write_image(image.folder)
 
 
 # --- names of shared libraries ---
@@ -362,7 +365,7 @@ def test_an_image_is_removed_by_a_user_without_rights_over_modes(tmp_path: Path)
     (tmp_path / "image" / "app" / "x.py").touch(0o400)
     for folder in (tmp_path / "image" / "app", tmp_path / "image"):
         folder.chmod(0o500)
-    code = "import sys; from pathlib import Path; from grail_devnet.image.launch import removed; removed(Path(sys.argv[1]))"
+    code = "import sys; from pathlib import Path; from grail_devnet.image.launch import remove_folder; remove_folder(Path(sys.argv[1]))"
     plain = ["setpriv", "--inh-caps=-all", "--bounding-set=-all"] if os.geteuid() == 0 else []
     done = subprocess.run(
         [*plain, sys.executable, "-c", code, str(tmp_path / "image")],
@@ -399,9 +402,9 @@ def test_a_module_that_puts_another_in_its_place_can_be_imported(tmp_path: Path)
     subprocess.run([*build, str(folder)], env=own, check=True)
     assert not (tmp_path / "cache").exists(), "only a devnet's image takes bytecode from there"
     try:
-        done = run(measure(folder), "import grail_enclave.rules")
+        done = run(measure_image(folder), "import grail_enclave.rules")
     finally:
-        launch.removed(folder)
+        launch.remove_folder(folder)
     assert done.returncode == 0, done.stderr
 
 
@@ -413,7 +416,7 @@ def test_D8_bytecode_that_others_could_plant_is_not_taken(
     cache.store("0", b"bytecode")
     cache.folder.chmod(0o777)
     with pytest.raises(InvalidInput, match="expected 0700"):
-        launch.made(tmp_path / "image")
+        launch.write_image(tmp_path / "image")
 
 
 def test_bytecode_comes_from_the_cache_and_a_damaged_cache_is_made_again(tmp_path: Path) -> None:

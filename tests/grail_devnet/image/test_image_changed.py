@@ -24,9 +24,9 @@ def image_of(folder: Path, *files: str) -> Path:
 def test_a_module_is_found_before_and_after_it_moved(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, asked: str, there: str
 ) -> None:
-    monkeypatch.setattr(changed, "measure", lambda folder: folder)
+    monkeypatch.setattr(changed, "measure_image", lambda folder: folder)
     image = image_of(tmp_path / "image", there, "app/other/signer.py")
-    changed.copied(image, tmp_path / "copy", asked, b"2")
+    changed.copy_with_change(image, tmp_path / "copy", asked, b"2")
     assert (tmp_path / "copy" / there).read_bytes() == b"12"
     assert (tmp_path / "copy/app/other/signer.py").read_bytes() == b"1"
     assert (image / there).read_bytes() == b"1"
@@ -36,5 +36,5 @@ def test_a_module_is_found_before_and_after_it_moved(
 def test_a_file_that_is_missing_or_ambiguous_is_refused(tmp_path: Path, asked: str) -> None:
     image = image_of(tmp_path / "image", NESTED, "app/enclave/rules/signer.py", "../outside.py")
     with pytest.raises(InvalidInput):
-        changed.copied(image, tmp_path / "copy", asked, b"2")
+        changed.copy_with_change(image, tmp_path / "copy", asked, b"2")
     assert not (tmp_path / "copy").exists()

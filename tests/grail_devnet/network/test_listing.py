@@ -6,8 +6,15 @@ import tempfile
 import pytest
 from drivers import shell
 
-from grail.storage.network_file import ELSEWHERE, ENDED, FILE, NetworkFile, folder_of, start_time
-from grail.storage.private_files import private_folder
+from grail.storage.network_file import (
+    ELSEWHERE,
+    ENDED,
+    FILE,
+    NetworkFile,
+    get_network_folder,
+    start_time,
+)
+from grail.storage.private_files import ensure_private_folder
 from grail_devnet.network.state import Claim, StateFolder
 
 
@@ -19,7 +26,7 @@ def _empty_state_folder(monkeypatch):
 
 
 def write_devnet(name, manager=ENDED):
-    path = private_folder(folder_of(name))
+    path = ensure_private_folder(get_network_folder(name))
     NetworkFile(name, path, "regtest", "", path / "c", path / "c", (), manager, "SECRET").save()
     return StateFolder(path)
 
@@ -31,13 +38,13 @@ def test_no_devnet_is_no_error():
 
 def test_each_devnet_is_listed_with_its_state(request):
     for name in ("running", "starting"):
-        request.addfinalizer(Claim.take(folder_of(name)).release)
+        request.addfinalizer(Claim.take(get_network_folder(name)).release)
     write_devnet("running", (os.getpid(), start_time(os.getpid())))
     write_devnet("dead")
     write_devnet("remote", ELSEWHERE)
     write_devnet("stopped").stopped.touch()
     (write_devnet("unreadable").path / FILE).write_text("{")
-    folder_of("stray-file").touch()
+    get_network_folder("stray-file").touch()
 
     devnets = shell.told("devnet", "list")["devnets"]
     states = ["dead", "remote", "running", "starting", "stopped", "unreadable"]

@@ -8,15 +8,15 @@ from pathlib import Path
 import pytest
 
 from grail.errors import InvalidInput, Unavailable
-from grail.storage.private_files import private_folder
+from grail.storage.private_files import ensure_private_folder
 from grail_devnet.network import manager_requests
 from grail_devnet.network.state import StateFolder
 
 
 @pytest.fixture
 def folder(tmp_path: Path) -> StateFolder:
-    made = StateFolder(private_folder(tmp_path / "net"))
-    private_folder(made.requests)
+    made = StateFolder(ensure_private_folder(tmp_path / "net"))
+    ensure_private_folder(made.requests)
     return made
 
 

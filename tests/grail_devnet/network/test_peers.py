@@ -7,13 +7,13 @@ from types import SimpleNamespace
 import pytest
 
 from grail.errors import InvalidInput, Unavailable
-from grail_devnet.backend.bitcoind_process import command, free_ports
+from grail_devnet.backend.bitcoind_process import build_command, reserve_free_ports
 from grail_devnet.devnet import Devnet
 from grail_devnet.network.peers import claim_peer_port, resume_peer_port
 
 
 def test_D27_a_node_with_a_peer_port_opens_itself_no_further(tmp_path):
-    options = command(Path("bitcoind"), tmp_path / "node", 18_443, peer_port=18_444)
+    options = build_command(Path("bitcoind"), tmp_path / "node", 18_443, peer_port=18_444)
     assert [option for option in options if option.startswith(("-bind", "-listen="))] == [
         "-listen=1",
         "-bind=127.0.0.1:18444",
@@ -22,7 +22,7 @@ def test_D27_a_node_with_a_peer_port_opens_itself_no_further(tmp_path):
 
 
 def test_a_node_accepts_its_peers_transactions_after_a_pause_of_years(tmp_path):
-    options = command(Path("bitcoind"), tmp_path / "node", 18_443, peer_port=18_444)
+    options = build_command(Path("bitcoind"), tmp_path / "node", 18_443, peer_port=18_444)
     values = dict(option.partition("=")[::2] for option in options)
     assert int(values["-maxtipage"]) > 10 * 365 * 86_400
 
@@ -49,7 +49,7 @@ def test_a_restart_keeps_the_port_or_says_that_it_is_taken(tmp_path):
     file = SimpleNamespace(folder=tmp_path, name="copy")
     notices = []
     assert resume_peer_port(file, notices.append) is None
-    with free_ports(1) as (port,):
+    with reserve_free_ports(1) as (port,):
         claim_peer_port(tmp_path, port)
         assert (resume_peer_port(file, notices.append), notices) == (port, [])
         with socket.create_server(("127.0.0.1", port)):

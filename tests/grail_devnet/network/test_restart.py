@@ -13,8 +13,8 @@ from grail.errors import InvalidInput, Unavailable
 from grail.node.node import Node
 from grail.storage.network_file import NetworkFile
 from grail_devnet.aws.nsm_authority import Authority
-from grail_devnet.aws.nsm_module import EmulatedModule, now
-from grail_devnet.backend.processes import ProcessBackend, python
+from grail_devnet.aws.nsm_module import EmulatedModule, read_system_clock
+from grail_devnet.backend.processes import ProcessBackend, build_module_command
 from grail_devnet.network.restart import _rebroadcast_unconfirmed, restart, resume
 from grail_devnet.network.status import gather
 from grail_enclave.system.nsm import Module
@@ -24,7 +24,7 @@ def test_D18_security_modules_that_ended_are_said_and_started_again(tmp_path: Pa
     """Else every enclave loses its links within the hour, and all seems well until then."""
     tmp_path.chmod(0o700)
     socket, kept = tmp_path / "run" / "m", tmp_path / "module.json"
-    made = EmulatedModule.draw(Authority.draw(now()), {})
+    made = EmulatedModule.draw(Authority.draw(read_system_clock()), {})
     made.save(kept)
     url, nobody = "http://127.0.0.1:9", tmp_path / "none"
     file = NetworkFile("lab", tmp_path, "regtest", url, nobody, nobody, (), (1, 1), "t")
@@ -54,7 +54,9 @@ def test_D18_security_modules_that_ended_are_said_and_started_again(tmp_path: Pa
         assert "security modules" not in await status()
 
     try:
-        command = python("grail_devnet.nsm", "--socket", str(socket), "--module", str(kept))
+        command = build_module_command(
+            "grail_devnet.nsm", "--socket", str(socket), "--module", str(kept)
+        )
         backend.start("nsm", {"nsm": command})
         anyio.run(main)
     finally:

@@ -39,7 +39,7 @@ def test_the_second_waits_and_says_so(tmp_path, other, monkeypatch, capsys):
 def test_the_lock_outlasts_a_new_folder_and_an_inner_block(tmp_path, other, monkeypatch):
     monkeypatch.setattr(state_lock, "WAIT_SECONDS", 0)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    folder = network_file.folder_of("net")
+    folder = network_file.get_network_folder("net")
     folder.mkdir()
     (tmp_path / "link").symlink_to(folder)
 
@@ -54,6 +54,6 @@ def test_the_lock_outlasts_a_new_folder_and_an_inner_block(tmp_path, other, monk
         for path in (folder, tmp_path / "link"):
             with pytest.raises(Unavailable):
                 other(enter, path)
-        other(enter, network_file.folder_of("another"))
+        other(enter, network_file.get_network_folder("another"))
         assert network_file.running() == []
     other(enter, folder)

@@ -12,9 +12,9 @@ import pytest
 
 from grail.node.node import Node
 from grail.storage.network_file import NetworkFile, Operator, start_time
-from grail.storage.private_files import private_folder
+from grail.storage.private_files import ensure_private_folder
 from grail.types import XOnlyKey
-from grail_devnet.backend.bitcoind_process import free_ports
+from grail_devnet.backend.bitcoind_process import reserve_free_ports
 from grail_devnet.backend.processes import Process
 from grail_devnet.network import clusters
 from grail_devnet.network.state import StateFolder
@@ -22,7 +22,7 @@ from grail_devnet.network.status import format_bitcoin_cli_command, gather, read
 
 
 def test_a_network_whose_list_of_processes_is_damaged(tmp_path: Path) -> None:
-    with free_ports(1) as (port,):  # where nobody listens
+    with reserve_free_ports(1) as (port,):  # where nobody listens
         _check_unknown(tmp_path, f"http://127.0.0.1:{port}")
 
 
@@ -44,7 +44,7 @@ def _check_unknown(tmp_path: Path, url: str) -> None:
 
 
 def create_cluster(folder: Path, url: str = "") -> Operator:
-    private_folder(folder / "hosts")
+    ensure_private_folder(folder / "hosts")
     socket = StateFolder(folder).socket("operator-01.a")
     return Operator("operator-01", XOnlyKey(b"\x01" * 32), url, socket, ("zone-a", "zone-b"))
 
@@ -76,7 +76,7 @@ def test_only_a_running_machine_stands_by(tmp_path, spare, expected):
         async with Node(url, cookie) as node:
             return await gather(file, bytes(32), 1, node, processes)
 
-    with free_ports(1) as (port,):
+    with reserve_free_ports(1) as (port,):
         operator = create_cluster(tmp_path, f"http://127.0.0.1:{port}")
         status = anyio.run(fetch_status, operator)
     assert ("standby" in str(status)) == (expected == "standby")

@@ -14,7 +14,7 @@ from drivers.shell import grail, told
 from grail.bitcoin.network import REGTEST
 from grail.connection.connection import connect
 from grail.errors import InvalidInput, NodeUnfit, NotOnThisNetwork, Refused
-from grail.storage.network_file import folder_of, networks_folder
+from grail.storage.network_file import get_network_folder, get_networks_root
 from grail.wallet.account import Account
 from grail_devnet.devnet import Devnet
 from grail_devnet.network import reverting, users_node
@@ -68,8 +68,8 @@ def test_the_shells_verbs_keep_the_node_and_hide_its_password(theirs, tmp_path) 
             deposit = alice.deposit(1_000_000)
             net.mine(6)
             alice.peg_in(deposit)
-        texts = [path for path in folder_of("default").glob("[hl]o*/*") if path.is_file()]
-        for path in (*texts, folder_of("default") / "network.json"):
+        texts = [path for path in get_network_folder("default").glob("[hl]o*/*") if path.is_file()]
+        for path in (*texts, get_network_folder("default") / "network.json"):
             assert PASSWORD.encode() not in path.read_bytes()
         told("devnet", "stop")
         assert "your own node" in grail("devnet", "export", "compose", str(tmp_path / "x")).stderr
@@ -142,7 +142,7 @@ def test_an_unfit_node_is_refused_with_every_option_that_it_lacks(tmp_path) -> N
         for option in options:
             assert option.partition("=")[0] in caught.value.hint
         assert theirs.node.getblockcount() == 0
-    assert list(networks_folder().iterdir()) == []
+    assert list(get_networks_root().iterdir()) == []
 
 
 def test_a_signet_is_refused_with_the_options_that_it_needs(tmp_path) -> None:
@@ -153,7 +153,7 @@ def test_a_signet_is_refused_with_the_options_that_it_needs(tmp_path) -> None:
                 Devnet(node=theirs.url, cookie=theirs.cookie, wallet=wallet)
             assert "--keys" in caught.value.hint
             assert ("--wallet" in caught.value.hint) == (wallet is None)
-    assert list(networks_folder().iterdir()) == []
+    assert list(get_networks_root().iterdir()) == []
 
 
 @pytest.mark.parametrize(
@@ -170,7 +170,7 @@ def test_a_signet_is_refused_with_the_options_that_it_needs(tmp_path) -> None:
 def test_options_that_do_not_go_with_a_node_are_refused(options, tmp_path) -> None:
     with pytest.raises(InvalidInput):
         Devnet(**{"node": "http://127.0.0.1:1", "cookie": tmp_path / "cookie", **options})
-    assert list(networks_folder().iterdir()) == []
+    assert list(get_networks_root().iterdir()) == []
 
 
 def test_a_folder_with_the_users_node_is_not_emptied(tmp_path) -> None:

@@ -30,7 +30,7 @@ from grail.protocol.requests.roster import roster_fields
 from grail.protocol.roster.gossip import LAST, Talk
 from grail.protocol.roster.state import Seat
 from grail_devnet.aws.nsm_authority import Authority
-from grail_devnet.aws.nsm_module import EmulatedModule, now
+from grail_devnet.aws.nsm_module import EmulatedModule, read_system_clock
 from grail_enclave.enclave import Enclave
 from grail_enclave.system.nsm import Module
 
@@ -74,7 +74,7 @@ def test_R1_A2_changed_code_gets_no_link_and_no_seat() -> None:
     other = replace(settings, attesting=attesting(fresh_seconds=61))
     impostors = [
         (module(settings, CHANGED), "PcrUnaccepted"),
-        (module(settings, authority=Authority.draw(now())), "RootUnknown"),
+        (module(settings, authority=Authority.draw(read_system_clock())), "RootUnknown"),
         (module(other), "PcrUnaccepted"),
     ]
     for own, name in impostors:

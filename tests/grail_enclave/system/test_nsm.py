@@ -25,8 +25,8 @@ from grail.protocol.attestation.pcr import CONFIGURATION, measured
 from grail.protocol.attestation.user_data import Claim
 from grail.protocol.attestation.verifier import Policy, Verifier
 from grail_devnet.aws.nsm_authority import Authority
-from grail_devnet.aws.nsm_module import EmulatedModule, now
-from grail_devnet.backend.processes import python
+from grail_devnet.aws.nsm_module import EmulatedModule, read_system_clock
+from grail_devnet.backend.processes import build_module_command
 from grail_enclave.system.measured_configuration import bind
 from grail_enclave.system.nsm import IOCTL, RAW, Device, Module, Socket
 
@@ -217,7 +217,7 @@ def folder() -> Iterator[Path]:
 
 @pytest.fixture
 def authority(folder: Path) -> Authority:
-    made = Authority.draw(now())
+    made = Authority.draw(read_system_clock())
     made.save(folder)
     return made
 
@@ -227,7 +227,7 @@ def module(folder: Path, authority: Authority) -> Iterator[Module]:
     EmulatedModule.draw(authority, MEASUREMENT.pcrs).save(folder / "module.json")
     path = folder / "run" / "nsm"
     (folder / "run").mkdir(mode=0o700)
-    command = python(
+    command = build_module_command(
         "grail_devnet.nsm", "--socket", str(path), "--module", str(folder / "module.json")
     )
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
@@ -302,7 +302,7 @@ def test_A14_bytes_that_are_no_request(folder: Path, module: Module) -> None:
 def test_A17_each_devnet_draws_its_own_root_in_private_files(
     folder: Path, authority: Authority
 ) -> None:
-    other = Authority.draw(now())
+    other = Authority.draw(read_system_clock())
     assert Root.from_pem(other.root_pem) != Root.from_pem(authority.root_pem)
     EmulatedModule.draw(authority, MEASUREMENT.pcrs).save(folder / "module.json")
     for name in ("authority.json", "module.json", "root.pem"):
@@ -316,7 +316,7 @@ def test_A17_each_devnet_draws_its_own_root_in_private_files(
 
 
 def test_A17_another_devnets_root_has_another_key(authority: Authority) -> None:
-    roots = [each.zone.chain[0] for each in (authority, Authority.draw(now()))]
+    roots = [each.zone.chain[0] for each in (authority, Authority.draw(read_system_clock()))]
     assert roots[0].subject == roots[1].subject
     assert roots[0].public_key() != roots[1].public_key()
 
@@ -355,7 +355,7 @@ def test_one_process_serves_each_enclave_its_own_module(folder: Path, authority:
         EmulatedModule.draw(authority, MEASUREMENT.pcrs).save(folder / f"{name}.json")
         sockets.append(folder / "run" / name / "s")
         arguments += ["--socket", str(sockets[-1]), "--module", str(folder / f"{name}.json")]
-    command = python("grail_devnet.nsm", *arguments)
+    command = build_module_command("grail_devnet.nsm", *arguments)
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         assert process.stdout is not None
         ready = [process.stdout.readline().split() for _ in sockets]
@@ -379,7 +379,9 @@ def root(authority: Authority) -> Root:
 
 
 def test_modules_and_sockets_come_in_pairs(folder: Path) -> None:
-    command = python("grail_devnet.nsm", "--socket", str(folder / "s"), "--socket", "x")
+    command = build_module_command(
+        "grail_devnet.nsm", "--socket", str(folder / "s"), "--socket", "x"
+    )
     command += ["--module", str(folder / "m")]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode == 2

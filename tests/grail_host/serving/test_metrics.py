@@ -19,7 +19,7 @@ from scenarios.public_host import process_of, settings_of
 from grail.errors import InvalidInput, Unavailable
 from grail.protocol.requests import frames
 from grail.protocol.requests.frames import Frame
-from grail_devnet.backend.bitcoind_process import free_ports
+from grail_devnet.backend.bitcoind_process import reserve_free_ports
 from grail_host import process as host_process
 from grail_host.runtime.settings import MetricsSettings, check_settings
 from grail_host.serving import metrics
@@ -38,7 +38,7 @@ class Watched:
     """A public host with metrics on a real port. Its API is called in this process."""
 
     def __init__(self, world: World, folder: Path, **changes) -> None:
-        with free_ports(1) as (self.port,):
+        with reserve_free_ports(1) as (self.port,):
             pass
         settings = settings_of(world, folder, PORT, requests=20)
         settings = msgspec.structs.replace(

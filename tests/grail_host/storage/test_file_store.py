@@ -11,7 +11,7 @@ from unittest.mock import patch
 import pytest
 from scenarios.public_host import public_host
 
-from grail.apps.shipped import shipped
+from grail.apps.shipped import compile_shipped_apps
 from grail.errors import GrailError, InvalidInput, Refused, TooLarge
 from grail.protocol.charms.bundle import Setup
 from grail.protocol.requests import files as wire
@@ -38,7 +38,7 @@ def zkey(vectors):
 
 def naming(raw, vk=b"vk"):
     """The bundle of an app with one action, which names this file."""
-    bundle = shipped().token.bundle
+    bundle = compile_shipped_apps().token.bundle
     actions = {number: replace(action, vk=vk) for number, action in bundle.actions.items()}
     return replace(bundle, actions=actions, setup=Setup(bytes(32), (sha(raw),), False))
 

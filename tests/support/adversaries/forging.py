@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 from adversaries.witnesses import solutions
 from grail.zk.circuit import Circuit, Field
 from grail.zk.program import OPERATION, _evaluate_operation, evaluate
-from grail.zk.r1cs import MODULUS, R1cs, value_of
+from grail.zk.r1cs import MODULUS, R1cs, evaluate_combination
 
 FREE = "free"
 """Stands for an output, or a wire, that no constraint fixes."""
@@ -56,7 +56,7 @@ def outcomes(
 
 def _value(field: Field, solution: Mapping[int, int]) -> int:
     witness = [solution.get(wire, 0) for wire in range(max(field.terms, default=0) + 1)]
-    return value_of(field.terms, witness)
+    return evaluate_combination(field.terms, witness)
 
 
 def deviations(gadget: Gadget, without: int | None = None) -> list[tuple[int, ...]]:

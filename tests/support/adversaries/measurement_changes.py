@@ -19,7 +19,7 @@ from grail.errors import AttestationInvalid
 from grail.protocol.attestation.chain import Root
 from grail.protocol.attestation.verifier import Measurement, Policy
 from grail_devnet.image import launch
-from grail_devnet.image.measure import Image, measure
+from grail_devnet.image.measure import Image, measure_image
 
 CONFIGURATION = b'{"operators": 16}'
 
@@ -50,7 +50,7 @@ def images(folder: Path) -> Iterator[tuple[Image, Copies]]:
         yield image, copies
     finally:
         copies.close()
-        launch.removed(image.folder)
+        launch.remove_folder(image.folder)
         shutil.rmtree(place)
 
 
@@ -85,7 +85,7 @@ def campaign(folder: Path, seed: int, each: int) -> tuple[Counter[str], Counter[
         policy = Policy(Root.from_pem(AUTHORITY.root_pem), (right,))
         assert not refused(policy, right), "the image itself is turned away"
         for path in drawn(image, seed, each):
-            changed = measure(copies.with_bytes(path)).measurement(CONFIGURATION)
+            changed = measure_image(copies.with_bytes(path)).measurement(CONFIGURATION)
             made[kind(path)] += 1
             noticed[kind(path)] += refused(policy, changed)
             copies.close()

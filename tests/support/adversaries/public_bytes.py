@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from grail.codec import encode
-from grail.payments.block_state import charms_at
+from grail.payments.block_state import get_output_charms
 from grail.types import OutPoint
 
 
@@ -16,7 +16,9 @@ class Seen:
         self.spent = [txin.outpoint for txin in tx.inputs]
         self.paid = [(out.script, out.sats) for out in tx.outputs if out.sats]
         net.portal.call(net.session.refresh)
-        made = [charms_at(net.session, OutPoint(tx.txid, at)) for at in range(len(tx.outputs))]
+        made = [
+            get_output_charms(net.session, OutPoint(tx.txid, at)) for at in range(len(tx.outputs))
+        ]
         [state] = [each[app.contract.nft] for each in made if app.contract.nft in each]
         names = ["kind", *(name for name, _ in app.inner.description.coins[0].fields)]
         self.pool = dict(zip(names, state, strict=True))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from functools import lru_cache
 
-from grail.zk.r1cs import MODULUS, Constraint, R1cs, inverse
+from grail.zk.r1cs import MODULUS, Constraint, R1cs, invert_field_element
 
 PartialWitness = dict[int, int]
 
@@ -103,15 +103,15 @@ def _solve_for_wire(constraint: Constraint, wire: int) -> tuple[int, ...] | None
     if square:
         return _solve_quadratic(square, linear, constant)
     if linear:
-        return (-constant * inverse(linear) % MODULUS,)
+        return (-constant * invert_field_element(linear) % MODULUS,)
     return () if constant else None
 
 
 @lru_cache(maxsize=4096)
 def _solve_quadratic(square: int, linear: int, constant: int) -> tuple[int, ...]:
     """Return the roots of square w^2 + linear w + constant. For a boolean, they are 0 and 1."""
-    half = linear * inverse(2 * square) % MODULUS
-    root = _compute_modular_sqrt((half * half - constant * inverse(square)) % MODULUS)
+    half = linear * invert_field_element(2 * square) % MODULUS
+    root = _compute_modular_sqrt((half * half - constant * invert_field_element(square)) % MODULUS)
     if root is None:
         return ()
     return tuple(sorted({(root - half) % MODULUS, (-root - half) % MODULUS}))

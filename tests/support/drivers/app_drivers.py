@@ -12,8 +12,8 @@ from contextlib import ExitStack
 import pytest
 
 import grail
-from grail.contract.app_class.parameters import parameters
-from grail.contract.app_class.utxo_classes import coins_of, fields_of
+from grail.contract.app_class.parameters import iter_parameters
+from grail.contract.app_class.utxo_classes import get_fields, get_hinted_coin_classes
 from grail.contract.audit.invariant import Step, list_invariants
 from grail.contract.audit.named_values import OWNERS
 from grail.contract.audit.simulation import AuditChain
@@ -72,11 +72,13 @@ class Simulated:
     def _named(self, method, given):
         named = defaults_of(getattr(self.app, method))
         for (name, type_), value in zip(
-            list(parameters(getattr(self.app, method), self.app))[: len(given)], given, strict=True
+            list(iter_parameters(getattr(self.app, method), self.app))[: len(given)],
+            given,
+            strict=True,
         ):
             if type_ is Price:
                 named[name] = PriceArgument(value, 0, self.chain.keys[0])
-            elif kinds := coins_of(type_):
+            elif kinds := get_hinted_coin_classes(type_):
                 named[name] = CoinRef(self.chain.layout.number(kinds[0]), value)
             else:
                 named[name] = self.ids.get(value, value)
@@ -106,7 +108,7 @@ class Compiled:
         self.net, self.cls, self.oracle = net, app, grail.Oracle()
         self.ids = {name: net.wallet(name) for name in ("alice", "bob", "carol")}
         alice, *others = self.ids.values()
-        self.tokens = [name for name, type_ in fields_of(app).items() if type_ is Token]
+        self.tokens = [name for name, type_ in get_fields(app).items() if type_ is Token]
         for name in self.tokens:
             self.ids[name] = alice.issue(2**64 - 1, name).token
             net.mine()
@@ -117,7 +119,7 @@ class Compiled:
         for name in self.tokens:
             field, _, at = name.partition("_")
             given[field] = [*given.get(field, []), self.ids[name]] if at else self.ids[name]
-        if "oracle" in fields_of(app):
+        if "oracle" in get_fields(app):
             given["oracle"] = self.oracle
         self.app = alice.deploy(app, **given, name="shares")
 
@@ -138,7 +140,7 @@ class Compiled:
             if type_ is Price
             else self.ids.get(value, value)
             for (_, type_), value in zip(
-                list(parameters(getattr(self.cls, action), self.cls))[: len(given)],
+                list(iter_parameters(getattr(self.cls, action), self.cls))[: len(given)],
                 given,
                 strict=True,
             )

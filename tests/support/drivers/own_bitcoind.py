@@ -12,7 +12,7 @@ from harness.waiting import until
 
 from grail.errors import GrailError
 from grail.node.node import Node, NodeSync
-from grail_devnet.backend.bitcoind_process import free_ports
+from grail_devnet.backend.bitcoind_process import reserve_free_ports
 from grail_devnet.bitcoin_core import bitcoind_binary
 
 
@@ -51,7 +51,7 @@ class OwnBitcoind:
             self.cookie.write_text(f"{login}\n")
             user, _, password = login.partition(":")
             access = [f"-rpcuser={user}", f"-rpcpassword={password}"]
-        with free_ports(2) as free, self.log.open("ab") as log:
+        with reserve_free_ports(2) as free, self.log.open("ab") as log:
             rpc_port, port = rpc_port or free[0], port or free[1]
             self.url, self.peer = f"http://{address}:{rpc_port}", f"{address}:{port}"
             command = [

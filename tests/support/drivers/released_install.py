@@ -18,7 +18,7 @@ from importlib import metadata
 from pathlib import Path
 
 from grail import native
-from grail.storage.private_files import cache_root, private_folder
+from grail.storage.private_files import cache_root, ensure_private_folder
 from grail_devnet.bitcoin_core import bitcoind_binary
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -70,7 +70,7 @@ def install(commit: str, folder: Path) -> Path:
 @contextmanager
 def _locked(name: str) -> Iterator[Path]:
     """Yield a path in the cache, which no other process writes meanwhile."""
-    folder = private_folder(cache_root() / "released")
+    folder = ensure_private_folder(cache_root() / "released")
     with (folder / f"{name}.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         yield folder / name

@@ -33,8 +33,8 @@ sys.exit(forking.main(sys.argv[1:], load))
 
 def confined(image: Image, run_folder: Path, code: str) -> Confined:
     return FOUND.confined(
-        launch.command(image, ROOT, "-c", code),
-        launch.environment(ROOT),
+        launch.build_python_command(image, ROOT, "-c", code),
+        launch.build_environment(ROOT),
         readable={image.folder: str(ROOT)},
         writable={run_folder: "/run"},
     )

@@ -17,10 +17,10 @@ from grail.contract.pipeline import pooled_compiler
 @contextmanager
 def faulty_compiler(bug):
     """Yield a `MonkeyPatch` to plant `bug` with. No sample finds it, and no cache spreads it."""
-    digest = compiler.compiler_digest() + bug.encode()
+    digest = compiler.compute_compiler_digest() + bug.encode()
     with pytest.MonkeyPatch.context() as patch:
         for module in (compiler, app_cache, cache_entry):
-            patch.setattr(module, "compiler_digest", lambda: digest)
+            patch.setattr(module, "compute_compiler_digest", lambda: digest)
         patch.setattr(pooled_compiler, "_compiled_apps", {})
         patch.setattr(same_meaning, "check_circuits_match_python", lambda *_, **__: [])
         yield patch

@@ -21,7 +21,7 @@ from grail.protocol.attestation.verifier import NONCE_SECONDS
 from grail.protocol.links.link import LINK_SECONDS
 from grail.protocol.requests import frames
 from grail.protocol.requests.frames import Frame
-from grail_devnet.aws.nsm_module import now
+from grail_devnet.aws.nsm_module import read_system_clock
 
 DAY = 86_400
 
@@ -105,5 +105,5 @@ set_host_clock = ctypes.CDLL(None).set_host_clock
 if __name__ == "__main__":
     set_host_clock.argtypes = [ctypes.c_long]
     set_host_clock.restype = None
-    today = now()
+    today = read_system_clock()
     print(json.dumps([run(today, days) for days in (0, -DAYS, DAYS)]))

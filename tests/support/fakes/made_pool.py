@@ -39,7 +39,7 @@ from grail.protocol.charms.rules import QuorumInput
 from grail.protocol.requests.configuration import Configuration
 from grail.protocol.requests.evidence import KnownChain
 from grail.protocol.requests.key_frames import KeyTerms
-from grail.storage.private_files import cache_root, private_folder, write_private
+from grail.storage.private_files import cache_root, ensure_private_folder, write_private
 from grail.types import OutPoint, TxOut
 from grail.wallet.account import Account
 from grail.wallet.coins import Coin
@@ -286,7 +286,7 @@ def _files() -> tuple[Path, str]:
     parts = [bytes([FORMAT]), *(app.vk for app in (zkbtc_app(), quick(Token), quick(Pool)))]
     parts += [bytes(key.public) for key in (GROUP, *KEYS)]
     name = hashlib.sha256(b"".join(parts)).hexdigest()[:16]
-    return private_folder(cache_root() / "made"), f"pool-{name}"
+    return ensure_private_folder(cache_root() / "made"), f"pool-{name}"
 
 
 def _save(made: MadePool, wanted: int) -> None:

@@ -15,8 +15,12 @@ from unittest import mock
 from scenarios.risks import accept_all_risks
 
 import grail
-from grail.contract.app_class.parameters import parameters
-from grail.contract.app_class.utxo_classes import actions_of, coins_of, view_methods_of
+from grail.contract.app_class.parameters import iter_parameters
+from grail.contract.app_class.utxo_classes import (
+    get_actions,
+    get_hinted_coin_classes,
+    get_view_methods,
+)
 from grail.contract.datatypes.declarations.list_parameters import ListType
 from grail.errors import GrailError, Unsatisfied
 
@@ -122,7 +126,7 @@ class Lockstep:
             value = random.choice(
                 [name for name in self.nets[0].world.labels.own if name != self.apps[0].name]
             )
-        elif coins_of(hint):
+        elif get_hinted_coin_classes(hint):
             value = random.randrange(1, state.opened + 2)
         elif hint in (bool, str):
             value = random.choice((True, False) if hint is bool else ("a", "bc"))
@@ -133,10 +137,10 @@ class Lockstep:
 
     def step(self):
         """Make one call, or ask one question, on both networks."""
-        random, actions = self.random, actions_of(self.app_class)
-        methods = actions if random.random() < 0.85 else view_methods_of(self.app_class) or actions
+        random, actions = self.random, get_actions(self.app_class)
+        methods = actions if random.random() < 0.85 else get_view_methods(self.app_class) or actions
         name, who = random.choice([*methods]), random.choice(self.people)
-        given = [self._argument(*each) for each in parameters(methods[name], self.app_class)]
+        given = [self._argument(*each) for each in iter_parameters(methods[name], self.app_class)]
         blocks, results = random.choice((1, 1, 1, 2, 30)), []
         for net, app in zip(self.nets, self.apps, strict=True):
             try:

@@ -32,11 +32,11 @@ class Twins:
 
     def __init__(self, folder: Path, binary: Path) -> None:
         self._backend = ProcessBackend(folder)
-        with bitcoind_process.free_ports(1) as (port,):
+        with bitcoind_process.reserve_free_ports(1) as (port,):
             self._start(folder, binary, port)
 
     def _start(self, folder: Path, binary: Path, port: int) -> None:
-        command = bitcoind_process.command(binary, folder / "node", port)
+        command = bitcoind_process.build_command(binary, folder / "node", port)
         command += ["-maxmempool=5", NO_VOTES, f"-mocktime={START}"]
         self.real = NodeSync(
             Node(f"http://127.0.0.1:{port}", bitcoind_process.cookie(folder / "node"))

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 import grail
 from grail import native
 from grail.contract.app_class.layout import Layout
-from grail.contract.app_class.utxo_classes import CARRIER, maps_of
+from grail.contract.app_class.utxo_classes import CARRIER, get_maps
 from grail.contract.compiled.description import Method
 from grail.contract.compiled.execution_paths import ExecutionPath, FailingPath, Outcome
 from grail.contract.datatypes.maps.journal import WORD_BITS, EventShape
@@ -28,7 +28,7 @@ from grail.contract.execution.plain.maps import get_map_writes
 from grail.contract.execution.plain.refusal import Refusal
 from grail.contract.execution.plain.stored import apply_map_writes
 from grail.contract.execution.traced.path_data import describe_execution_path
-from grail.contract.language.texts import text_number
+from grail.contract.language.texts import encode_text_as_number
 from grail.contract.pipeline import pooled_compiler
 from grail.contract.pooled_app import PooledApp
 from grail.errors import InvalidInput, Unsatisfied
@@ -246,7 +246,7 @@ def circuit_says(
         Fact(Name.SIGNER, (0,)): _number("alice"),
     }
     pool = dict(state)
-    for name, declared in maps_of(method.app).items():
+    for name, declared in get_maps(method.app).items():
         trees.append(tree := Tree(declared.shape))
         for key, value in state["maps"][name].items():
             tree.put((key,), (value,))
@@ -389,7 +389,7 @@ def simulation_says(
 def _number(value: Any) -> int:
     """The field element that stands for a value."""
     if isinstance(value, str):
-        return text_number(value)
+        return encode_text_as_number(value)
     signed = isinstance(value, Signed) or (isinstance(value, Natural | int) and is_signed(value))
     return (int(plain(value)) + 2**63 * signed) % native.R
 

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import uniqueness
 
-from grail.contract.app_class.utxo_classes import defaults_of, fields_of
+from grail.contract.app_class.utxo_classes import get_field_defaults, get_fields
 from grail.contract.circuits import zkapp
 from grail.contract.execution import class_strategies
 from grail.contract.pipeline import pooled_compiler
@@ -71,7 +71,7 @@ def circuits(app, *, merged=False):
         rules = (compiling if merged else class_strategies.retry_on_failure(compiling))(
             app
         )._build_zkapp()
-    fields = {*fields_of(app), "__own_address", "__own_token"} - {*defaults_of(app)}
+    fields = {*get_fields(app), "__own_address", "__own_token"} - {*get_field_defaults(app)}
     for spec in rules.actions():
         circuit = zkapp.trace(rules, spec).circuit
         names = dict(zip(sorted(circuit.given), circuit.input_names, strict=True))

@@ -10,7 +10,7 @@ from generators import ptau_file
 
 import grail
 from grail import SATS, U64, action
-from grail.apps.shipped import shipped
+from grail.apps.shipped import compile_shipped_apps
 from grail.contract.circuits.ceremony import folder
 from grail.payments.apps import Apps
 from grail.protocol.charms.bundle import Setup
@@ -55,8 +55,8 @@ def strict(apps: Apps | None = None, operators: int = 1, quorum: int = 1) -> Loc
     the operators would sign nothing.
     """
     if apps is None:
-        zkbtc = (apps := shipped(simulated=True)).zkbtc
+        zkbtc = (apps := compile_shipped_apps(simulated=True)).zkbtc
         unmarked = replace(zkbtc.bundle, setup=Setup(bytes(32), (), single_party=False))
         apps = replace(apps, zkbtc=replace(zkbtc, bundle=unmarked))
-    with patch.object(network, "shipped", lambda **_: apps):
+    with patch.object(network, "compile_shipped_apps", lambda **_: apps):
         return LocalConnection(_Strict(operators, quorum), "full", 10_000_000)

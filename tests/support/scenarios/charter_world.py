@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import cache
 from pathlib import Path
 
-from grail.apps.shipped import shipped
+from grail.apps.shipped import compile_shipped_apps
 from grail.crypto.schnorr import KeyPair
 from grail.protocol.founding.card import Card
 from grail.protocol.founding.charter import Charter
@@ -15,7 +15,7 @@ from grail.protocol.founding.notice import Notice, content_of
 from grail.protocol.founding.statement import Statement
 from grail.protocol.requests.configuration import Configuration
 from grail.protocol.requests.roster import notice_digest, vouch_digest
-from grail.storage.private_files import private_folder, write_private
+from grail.storage.private_files import ensure_private_folder, write_private
 from grail_operator.folder import FORMAT, Choices, OperatorFolder
 from scenarios.enclave_world import World
 from scenarios.peers_world import IMAGE, attesting
@@ -40,7 +40,7 @@ def card_of(name: str, *, key: str = "", url: str = "", build: tuple = IMAGE) ->
 
 def charter_of(*cards: Card, **changes: object) -> Charter:
     """The charter that `found` would make on regtest with the seed's keys, but for `changes`."""
-    apps, first = shipped(), World.begun().configuration
+    apps, first = compile_shipped_apps(), World.begun().configuration
     policy = Configuration(
         first.network,
         first.pinned,
@@ -67,7 +67,7 @@ def notice_of(
 
 def folder_of(root: Path, name: str, charter: Charter | None = None) -> OperatorFolder:
     """An operator's folder, without a node and an image."""
-    folder = OperatorFolder(private_folder(root / name))
+    folder = OperatorFolder(ensure_private_folder(root / name))
     write_private(folder / "card.key", secret_of(name).hex().encode())
     folder.save_json("operator.json", Choices(FORMAT, "127.0.0.1", 1, emulated=True))
     folder.save_document(card_of(name))

@@ -10,12 +10,12 @@ from pathlib import Path
 from grail.protocol.attestation.attested import Attested
 from grail.protocol.attestation.verifier import Measurement, Policy, Verifier
 from grail_devnet.aws.nsm_authority import Authority
-from grail_devnet.aws.nsm_module import EmulatedModule, now
+from grail_devnet.aws.nsm_module import EmulatedModule, read_system_clock
 from grail_devnet.image import launch
 from grail_devnet.image.measure import Image
 from grail_enclave.system.nsm import Module
 
-AUTHORITY = Authority.draw(now())
+AUTHORITY = Authority.draw(read_system_clock())
 
 
 def asked(policy: Policy, running: Measurement) -> Attested:
@@ -80,4 +80,4 @@ class Copies:
 
 def image_in(folder: Path) -> Image:
     """A new image of this checkout's enclave."""
-    return launch.made(folder / "image")
+    return launch.write_image(folder / "image")

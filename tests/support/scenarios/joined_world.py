@@ -9,7 +9,7 @@ from functools import partial
 import anyio
 
 import grail
-from grail.apps.shipped import shipped
+from grail.apps.shipped import compile_shipped_apps
 from grail.bitcoin.addresses import Roster
 from grail.connection import invites
 from grail.crypto.schnorr import KeyPair
@@ -73,7 +73,7 @@ class World:
             key, name = KeyPair.generate(), owners[operator.key]
             card = card_of(key, name, f"https://host{number}.invalid")
             self.seats.append(Seat(name, operator, key, card, state.roster))
-        apps = shipped()
+        apps = compile_shipped_apps()
         bundles = (apps.zkbtc.bundle, apps.token.bundle, apps.pool)
         self.charter = Charter(
             self.inner.configuration.to_json(),

@@ -17,11 +17,11 @@ from grail.protocol.links.identity import Own, Peer
 from grail.protocol.links.link import Link, Terms
 from grail.types import XOnlyKey
 from grail_devnet.aws.nsm_authority import Authority
-from grail_devnet.aws.nsm_module import EmulatedModule, now
+from grail_devnet.aws.nsm_module import EmulatedModule, read_system_clock
 from grail_enclave.system.nsm import Module
 
 NETWORK, CONFIGURATION = bytes([1]) * 32, bytes([2]) * 32
-AUTHORITY = Authority.draw(now())
+AUTHORITY = Authority.draw(read_system_clock())
 POLICY = Policy(Root.from_pem(AUTHORITY.root_pem), (MEASUREMENT,))
 
 

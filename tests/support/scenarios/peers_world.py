@@ -24,7 +24,7 @@ from grail.protocol.roster.shown import RosterShown
 from grail.protocol.roster.state import RosterState, Seat
 from grail_devnet.aws.nsm_authority import Authority
 from grail_devnet.aws.nsm_module import Clock, EmulatedModule
-from grail_devnet.aws.nsm_module import now as wall_clock
+from grail_devnet.aws.nsm_module import read_system_clock as wall_clock
 from grail_enclave.enclave import Enclave
 from grail_enclave.system.nsm import Module
 from scenarios.enclave_world import World

@@ -9,7 +9,7 @@ from __future__ import annotations
 import time
 from dataclasses import dataclass
 
-from grail.client.chain.rosters import books
+from grail.client.chain.rosters import read_reserves
 from grail.client.deposits import PendingDeposit
 from grail.client.results.reserves import Reserves
 from grail.connection.blocking_wallet import Wallet
@@ -38,7 +38,7 @@ class Count:
     @classmethod
     def of(cls, net: Connection, wallets: list[Wallet], tokens: list[App]) -> Count:
         """Counted on chain: outputs, states with their sats and tokens, what wallets hold."""
-        found = net.portal.call(books, net.session)
+        found = net.portal.call(read_reserves, net.session)
         states = {
             str(port.outpoint): canonical(
                 [port.sats, [[str(app), data] for app, data in sorted(port.charms.items())]]
@@ -142,7 +142,7 @@ class Story:
 
     def books(self) -> Reserves:
         """zkBTC's reserves."""
-        return self.net.portal.call(books, self.net.session)
+        return self.net.portal.call(read_reserves, self.net.session)
 
 
 def whole(network: Devnet, *, outputs: int, pools: int, deposits: int) -> str:

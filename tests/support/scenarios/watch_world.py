@@ -7,7 +7,7 @@ from datetime import datetime, timedelta
 
 from grail.protocol.attestation.chain import Root
 from grail_devnet.aws.nsm_authority import Authority
-from grail_devnet.aws.nsm_module import now
+from grail_devnet.aws.nsm_module import read_system_clock
 from scenarios.enclave_world import World
 from scenarios.peers_world import Towns, attesting, module
 
@@ -40,7 +40,7 @@ class Watch:
 
 def with_a_watch(*, begins: bool = True, begun: datetime | None = None) -> tuple[Towns, Watch]:
     """Three enclaves and a fourth, whose module has a clock that a test sets: a roster, or none."""
-    date = begun or now()
+    date = begun or read_system_clock()
     authority = Authority.draw(date - timedelta(days=DAYS))
     root = Root.from_pem(authority.root_pem).sha256
     world = World.begun()

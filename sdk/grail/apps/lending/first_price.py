@@ -10,10 +10,10 @@ import warnings
 from collections.abc import Iterable
 from typing import Any, Protocol
 
-from grail.display import amount, notebook
-from grail.display.amounts import short_amount
+from grail.display import format_amount, notebook
+from grail.display.amounts import format_short_amount
 from grail.protocol.charms.app import App
-from grail.user_input.quantities import whole
+from grail.user_input.quantities import read_integer
 from grail.wallet.names import Labels
 
 UNIT = 10**8
@@ -53,9 +53,9 @@ def tell_first_price(
     `price`, `collateral` and `asset` are unchecked user input. Raises `InvalidInput` if one of them
     is invalid.
     """
-    price, tokens = whole(price, "units"), [labels.token(t) for t in (collateral, asset)]
+    price, tokens = read_integer(price, "units"), [labels.token(t) for t in (collateral, asset)]
     one, other = map(labels.denomination, tokens)
-    said = f"the bank begins at {amount(price, other)} for {amount(UNIT, one)}"
+    said = f"the bank begins at {format_amount(price, other)} for {format_amount(UNIT, one)}"
     for each in exchanges:
         if {*each.pair} != {*tokens} or not each.price:
             continue
@@ -64,11 +64,13 @@ def tell_first_price(
             market = round(UNIT / each.price)
         if not market <= price * FAR <= market * FAR * FAR:
             warnings.warn(
-                f"{said}, and the pool {pool} gives {short_amount(market, other)}: "
+                f"{said}, and the pool {pool} gives {format_short_amount(market, other)}: "
                 "is the price mistyped? It cannot "
                 "be changed later, and the bank rejects prices that are far from it",
                 stacklevel=2,
             )
             return
     if not only_warn:
-        notebook.note(f"{said}. If this initial price is wrong, redeploy before anyone supplies")
+        notebook.show_note(
+            f"{said}. If this initial price is wrong, redeploy before anyone supplies"
+        )

@@ -25,7 +25,7 @@ from grail.contract.execution.plain.outline import describe_without_circuits
 from grail.contract.language.trades import EXAMPLE
 from grail.contract.pooled_app import SATS, PooledApp, action, invariant
 from grail.errors import InvalidInput
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 
 
 class DeskRules(PooledApp):
@@ -173,7 +173,7 @@ def make_desk_class(exchange_class: Any) -> type[PooledApp]:
     outline = describe_without_circuits(Layout(exchange_class)) if is_app else None
     if outline is None or outline.trades is None:
         raise InvalidInput(
-            f"got {as_given(exchange_class, 60)}, expected the class of an exchange",
+            f"got {format_input(exchange_class, 60)}, expected the class of an exchange",
             hint=f"pass a class that has a line such as {EXAMPLE}",
         )
     first, second = resolve_first_pair(outline, outline.trades)

@@ -7,8 +7,8 @@ from fractions import Fraction
 from math import ceil
 
 from grail.apps.pool.rules import SCALE
-from grail.display import amount
-from grail.display.amounts import Denomination, short_amount, to_denomination
+from grail.display import format_amount
+from grail.display.amounts import Denomination, format_short_amount, to_denomination
 from grail.errors import Refused
 
 MAX_PRICE_IMPACT = 1_000
@@ -59,8 +59,9 @@ class TradeLoss:
         """State the trade and its loss."""
         token_in, token_out = self.tokens
         return (
-            f"{amount(self.amount_in, token_in)} would get {amount(self.amount_out, token_out)}, "
-            f"but {short_amount(self.fair, token_out)} at {self.reference}. "
+            f"{format_amount(self.amount_in, token_in)} would get "
+            f"{format_amount(self.amount_out, token_out)}, "
+            f"but {format_short_amount(self.fair, token_out)} at {self.reference}. "
             f"You would lose {format_loss(self.basis_points)} to {self.cause}"
         )
 
@@ -91,5 +92,5 @@ def check_round_trip(paid: int, taken: int, token: Denomination, limit: str) -> 
         trade = TradeLoss(paid, taken, paid, (token, token), "the start")
         raise trade.make_error(
             f"this path has no arbitrage for that amount; accept the loss with {limit}",
-            f"{amount(paid, token)} would come back as {amount(taken, token)}",
+            f"{format_amount(paid, token)} would come back as {format_amount(taken, token)}",
         )

@@ -8,21 +8,21 @@ from fractions import Fraction
 from typing import SupportsIndex
 
 from grail.calls.user_warnings import warn, warn_once
-from grail.display import amount
-from grail.display.amounts import Denomination, short_unit, to_denomination
+from grail.display import format_amount
+from grail.display.amounts import Denomination, get_short_unit_label, to_denomination
 from grail.errors import InvalidInput
-from grail.user_input.quantities import advice
+from grail.user_input.quantities import make_number_hint
 
 
 def format_limit(keyword: str, units: int, token: Denomination) -> str:
     """Format a limit as the user gave it. For a token with decimals, add what that means."""
-    meaning = f" ({amount(units, token)})" if to_denomination(token).decimals else ""
+    meaning = f" ({format_amount(units, token)})" if to_denomination(token).decimals else ""
     return f"{keyword}={units:,}{meaning}"
 
 
 def format_argument(units: int, token: Denomination) -> str:
     """Format an amount as Python code."""
-    return f'"{amount(units, token)}"' if to_denomination(token).decimals else str(units)
+    return f'"{format_amount(units, token)}"' if to_denomination(token).decimals else str(units)
 
 
 def check_minimum_scale(
@@ -47,9 +47,11 @@ def check_minimum_scale(
         return
     hint = f"write the minimum with its token, as in {format_argument(quoted * 99 // 100, token)}"
     error = InvalidInput(
-        f"{keyword}: got {minimum}, which is only {amount(units, token)}, "
-        f"expected a minimum near the quote of {amount(quoted, token)}",
-        hint=advice(minimum, short_unit(token)) if isinstance(minimum, float | Decimal) else hint,
+        f"{keyword}: got {minimum}, which is only {format_amount(units, token)}, "
+        f"expected a minimum near the quote of {format_amount(quoted, token)}",
+        hint=make_number_hint(minimum, get_short_unit_label(token))
+        if isinstance(minimum, float | Decimal)
+        else hint,
     )
     raise error.with_code("missing_unit", token=token.name, minimum=units, quote=quoted)
 
@@ -69,7 +71,7 @@ def warn_of_high_maximum(maximum: int, cost: int, token: Denomination) -> None:
     if maximum > 2 * cost + 1:
         message = (
             f"{format_limit('max_in', maximum, token)} is far above "
-            f"the {amount(cost, token)} that this costs now: "
+            f"the {format_amount(cost, token)} that this costs now: "
             "somebody who trades first may keep the difference. "
             f"Use max_in={format_argument(cost * 101 // 100 + 1, token)}"
         )
@@ -87,7 +89,7 @@ def warn_of_low_minimum(
     if (waits or minimum > 1) and minimum < quoted // 2:
         message = (
             f"{format_limit(keyword, minimum, token)} is far below "
-            f"the {amount(quoted, token)} that this gives now: "
+            f"the {format_amount(quoted, token)} that this gives now: "
             "somebody who trades first may keep the difference. "
             f"Use {keyword}={format_argument(quoted * 99 // 100, token)}"
         )

@@ -10,10 +10,10 @@ from __future__ import annotations
 from grail.apps.zkbtc.deposit import Deposit
 from grail.bitcoin import script
 from grail.contract.circuits.compiler import CompiledApp
-from grail.display import amount
+from grail.display import format_amount
 from grail.draft.assembled import Act, Assembled, Context
 from grail.draft.draft import CARRIER, Draft
-from grail.draft.fee_limit import at_rate
+from grail.draft.fee_limit import build_at_rate
 from grail.errors import InvalidInput
 from grail.wallet.coins import Coin
 
@@ -36,7 +36,8 @@ def draft_peg_in(
         minted = coin.sats - CARRIER - fee
         if minted < least:
             raise InvalidInput(
-                f"deposit of {amount(coin.sats)} is too small for a peg-in: it must cover the fee, "
+                f"deposit of {format_amount(coin.sats)} is too small for a peg-in: "
+                "it must cover the fee, "
                 f"{CARRIER:,} sats for the output that holds the zkBTC, and at least {least:,} "
                 "that become zkBTC",
                 hint="wait for lower fee rates, or take the deposit back after its delay",
@@ -45,8 +46,9 @@ def draft_peg_in(
             most = deposit.max_fee * rate // fee
             lower = f"pass fee_rate={most} or less; if blocks are too full for that, wait, or "
             raise InvalidInput(
-                f"deposit of {amount(coin.sats)} with at most {deposit.max_fee:,} for the fee does "
-                f"not pay the {amount(fee)} that its peg-in costs",
+                f"deposit of {format_amount(coin.sats)} with at most {deposit.max_fee:,} "
+                "for the fee does "
+                f"not pay the {format_amount(fee)} that its peg-in costs",
                 hint=f"{lower if most else ''}take the deposit back after its delay; for "
                 f"a new deposit, allow more: max_fee={2 * fee}",
             )
@@ -57,4 +59,4 @@ def draft_peg_in(
         draft.act(Act(context.zkbtc, app, SETTLE))
         return draft.assemble()
 
-    return at_rate(with_fee, rate)
+    return build_at_rate(with_fee, rate)

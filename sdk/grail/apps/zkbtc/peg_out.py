@@ -12,10 +12,10 @@ from collections.abc import Callable, Sequence
 from grail.apps.zkbtc.peg_in import SETTLE
 from grail.bitcoin import script
 from grail.contract.circuits.compiler import CompiledApp
-from grail.display import amount
+from grail.display import format_amount
 from grail.draft.assembled import Act, Assembled, Context
 from grail.draft.draft import CARRIER, Draft, Payment, Purse
-from grail.draft.fee_limit import SHARE, at_rate, set_fee_advice
+from grail.draft.fee_limit import SHARE, build_at_rate, set_fee_advice
 from grail.errors import InsufficientFunds, InvalidInput
 from grail.protocol.charms.vault_rules import MAX_VAULT_INPUTS, VAULT_OUTPUT
 from grail.wallet.coins import INPUT_VSIZE, Coin
@@ -50,7 +50,8 @@ def select_vault(vault: Sequence[Coin], burn: int) -> list[Coin]:
     if have > burn:
         hint = f"burn exactly {have:,}, or at most {max(have - dust, 0):,}"
     raise InsufficientFunds(
-        f"{amount(have)} in {len(vault):,} vault coins: after a payout of {burn:,}, 0 or at least "
+        f"{format_amount(have)} in {len(vault):,} vault coins: after a payout of {burn:,}, "
+        "0 or at least "
         f"{dust:,} must be left",
         hint=hint,
     )
@@ -75,7 +76,7 @@ def draft_peg_out(
     `should_divide` gets the spent vault coins, and says whether their rest should become two coins.
     """
     if burn <= 0:
-        raise InvalidInput(f"burn of {amount(burn, 'zkBTC')}, expected more than 0")
+        raise InvalidInput(f"burn of {format_amount(burn, 'zkBTC')}, expected more than 0")
     token = context.zkbtc.token
     chosen = Draft(context)
     chosen.spend_units(purse, token, burn)
@@ -104,11 +105,12 @@ def draft_peg_out(
         draft.act(Act(context.zkbtc, app, SETTLE))
         return draft.assemble()
 
-    assembled = at_rate(build, purse.rate, purse.below)
+    assembled = build_at_rate(build, purse.rate, purse.below)
     if (missing := purse.missing(assembled)) > 0:
         fee = assembled.fee + missing
         error = InvalidInput(
-            f"burning {amount(burn, 'zkBTC')} pays {amount(max(dust - missing, 0))}, expected at "
+            f"burning {format_amount(burn, 'zkBTC')} pays {format_amount(max(dust - missing, 0))}, "
+            "expected at "
             f"least {dust:,} after the fee of {fee:,}"
         )
         raise add_minimum(error, max(burn + missing, SHARE * fee), fee)
@@ -117,6 +119,6 @@ def draft_peg_out(
 
 def add_minimum(error: InvalidInput, minimum: int, fee: int) -> InvalidInput:
     """Mark the error of a peg-out that is too small, and advise an amount that is not."""
-    advice = f"peg out {amount(minimum, 'zkBTC')} or more, or wait for lower fee rates"
+    advice = f"peg out {format_amount(minimum, 'zkBTC')} or more, or wait for lower fee rates"
     set_fee_advice(error, advice)
     return error.with_code(TOO_SMALL, minimum=minimum, fee=fee)

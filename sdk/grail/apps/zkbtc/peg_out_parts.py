@@ -13,7 +13,7 @@ from itertools import accumulate
 
 from grail.apps.zkbtc.peg_out import TOO_SMALL, add_minimum, draft_peg_out, select_vault
 from grail.contract.circuits.compiler import CompiledApp
-from grail.display import amount
+from grail.display import format_amount
 from grail.draft.assembled import Assembled, Context
 from grail.draft.draft import Purse
 from grail.draft.fee_limit import SHARE, FeeLimit, check_worth
@@ -145,7 +145,8 @@ def make_psbt_size_error(
     """Return the error for a watch-only wallet's peg-out that needs several transactions."""
     capacity = find_capacity(vault, purse, token)
     return InvalidInput(
-        f"a peg-out of {amount(units, 'zkBTC')} needs several transactions, and one PSBT can take "
+        f"a peg-out of {format_amount(units, 'zkBTC')} needs several transactions, "
+        "and one PSBT can take "
         f"at most {capacity:,} now",
         hint=f"peg out {size_next_part(vault, purse, token, units):,} first, and then the rest",
     ).with_code("too_large_for_psbt", maximum=capacity)

@@ -9,7 +9,7 @@ from functools import lru_cache
 from typing import Any
 
 from grail.contract.app_class.swaps import TRADE_SIGNATURE
-from grail.contract.app_class.utxo_classes import fields_of, get_own_tokens, get_stored_value
+from grail.contract.app_class.utxo_classes import get_fields, get_own_tokens, get_stored_value
 from grail.contract.datatypes.abi.scalars import EXCHANGE, TOKEN
 from grail.contract.execution.plain.summary import summarize_class
 from grail.contract.execution.traced.call import TracedCall
@@ -52,7 +52,7 @@ def _find_fixed_swaps(app: Any, _version: object) -> dict[str, Collection[FieldP
 
 
 def _collect_pairs(app: Any, runs: Collection[TracedCall]) -> dict[str, Collection[FieldPair]]:
-    types = {name: type_.ABI for name, type_ in fields_of(app).items()}
+    types = {name: type_.ABI for name, type_ in get_fields(app).items()}
     names = [
         name for name in types.keys() - get_own_tokens(app) if types[name] in (EXCHANGE, TOKEN)
     ]

@@ -8,7 +8,7 @@ from grail.client.guards.names import can_pass_names_on
 from grail.contract.datatypes.abi.scalars import ADAPTER_NOTES
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import App, Contract
-from grail.runtime.web_wording import advice
+from grail.runtime.web_wording import add_web_wording
 from grail.wallet.named_values import TokenName, extract_token
 from grail.wallet.names import NAME, Labels
 
@@ -69,7 +69,7 @@ def make_unadapted_error(name: str, *, needs_keys: bool = False) -> InvalidInput
     kind = " with a ceremony's keys" * needs_keys
     return InvalidInput(
         f"{name} needs an adapter{kind}, and this machine knows none",
-        hint=advice(
+        hint=add_web_wording(
             f"find or deploy it with {call}, or `{command}`; then repeat this call",
             web=f"find or deploy it with `{command}` on the server; then try again",
         ),

@@ -19,7 +19,7 @@ from grail.contract.datatypes.signed import text
 from grail.contract.datatypes.signed.keys import derive_storable_key, hash_public_key
 from grail.contract.datatypes.values import NOBODY
 from grail.errors import InvalidInput, escaped
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 
 SecretLookup = Callable[[str], bytes]
 """Returns a wallet's secret for the apps whose class has this name."""
@@ -65,7 +65,7 @@ def find_message_shape(
     ]
     if len(matches) == 1:
         return matches[0]
-    requested = as_given(f"{name}({', '.join(fields)})", 200)
+    requested = format_input(f"{name}({', '.join(fields)})", 200)
     if matches:
         raise InvalidInput(
             f"{description.name} takes several messages that look like {requested}",
@@ -95,7 +95,8 @@ def sign_message(
         message = type(message).__name__
     if not isinstance(message, str):
         raise InvalidInput(
-            f"sign: got {as_given(message, 60)}, expected a NamedTuple, or its name and its fields",
+            f"sign: got {format_input(message, 60)}, expected a NamedTuple, "
+            "or its name and its fields",
             hint='write sign(app, Voucher(total=5)), or sign(app, "Voucher", total=5); '
             "a frozen dataclass works too",
         )
@@ -138,7 +139,7 @@ def read_signed_message(shape: MessageShape, value: object) -> text.ParsedMessag
     """Read an argument that is a message of this shape. Raises `InvalidInput`."""
     if not isinstance(value, str):
         raise InvalidInput(
-            f"got {as_given(value, 60)}, expected a signed {shape.name}",
+            f"got {format_input(value, 60)}, expected a signed {shape.name}",
             hint=text.SIGN_HINT,
         )
     content = text.parse_message(value)

@@ -28,7 +28,7 @@ from grail.protocol.charms.app import App
 from grail.user_input.amount_parser import explain_bare_number
 from grail.user_input.amount_text import AmountText
 from grail.user_input.number_formats import has_decimal_comma
-from grail.user_input.quantities import whole
+from grail.user_input.quantities import read_integer
 from grail.wallet.amount_reader import Asset, parse_amount
 from grail.wallet.names import Labels
 
@@ -82,7 +82,7 @@ def iter_number_cells(
             case Integer(), int() | AmountText():
                 yield path, value
             case Integer(), Decimal() | Fraction():
-                yield path, whole(value, "units")
+                yield path, read_integer(value, "units")
             case RecordType(), Mapping():
                 names = zip(type_.parts, type_.children, strict=True)
                 cells = [value.get(name, value.get(alias)) for name, alias in names]

@@ -58,7 +58,7 @@ from grail.errors import InvalidInput
 from grail.protocol.charms import app as charms
 from grail.protocol.charms.app import App, Contract, script_fe
 from grail.protocol.charms.public_inputs import MAX_ROWS
-from grail.runtime.web_wording import advice
+from grail.runtime.web_wording import add_web_wording
 from grail.types import OutPoint
 from grail.user_input.amount_text import AmountText
 from grail.user_input.quantities import MAX
@@ -72,7 +72,7 @@ _CHOOSE_HINT = "choose from app.positions"
 
 _KEY_DIGITS = 64
 
-_APP_HINT = advice(
+_APP_HINT = add_web_wording(
     "pass the result of deploy(), or the app's name", web="pass the app's name or id"
 )
 

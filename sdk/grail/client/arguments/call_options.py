@@ -11,8 +11,8 @@ from grail.contract.compiled.description import Method
 from grail.errors import InvalidInput, WrongArguments
 from grail.payments.operation import parse_idempotency_key
 from grail.user_input.basis_points import read_basis_points
-from grail.user_input.quantities import SLIPPAGE, limit, whole
-from grail.user_input.short_repr import as_given
+from grail.user_input.quantities import SLIPPAGE, read_integer, read_optional_limit
+from grail.user_input.short_repr import format_input
 
 USE_OPTIONS = frozenset({"fee_rate", "fee_limit", "slippage", "once", "patience"})
 
@@ -36,13 +36,18 @@ class SendOptions(NamedTuple):
         """Read a user's keywords. Raises `InvalidInput`."""
         if once is not None:
             parse_idempotency_key(once)
-        return cls(once, limit(fee_rate, "sat/vB"), limit(fee_limit), _read_patience(patience))
+        return cls(
+            once,
+            read_optional_limit(fee_rate, "sat/vB"),
+            read_optional_limit(fee_limit),
+            _read_patience(patience),
+        )
 
 
 def _read_patience(patience: Any) -> float:
     if patience and not isinstance(patience, Real):
         raise WrongArguments(
-            f"patience: got {as_given(patience)}, expected seconds", hint="write patience=60"
+            f"patience: got {format_input(patience)}, expected seconds", hint="write patience=60"
         )
     return float(patience or 0)
 
@@ -82,7 +87,7 @@ def read_slippage(slippage: object) -> int:
 
 def read_note_number(number: object) -> int:
     """Return the number of a wallet's note. Raises `InvalidInput`."""
-    index = whole(number, "")
+    index = read_integer(number, "")
     if not 0 <= index < 1 << 32:
         raise InvalidInput(
             f"note: got {index}, expected 0 to 2^32 - 1", hint="write wallet.note(app, 0)"

@@ -37,7 +37,7 @@ from grail.user_input.basis_points import (
     suggest_basis_points,
 )
 from grail.user_input.quantities import split_amount
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.wallet.amount_formatter import SHARES
 from grail.wallet.amount_reader import parse_amount
 from grail.wallet.token_decimals import check_decimals, read_supply_units
@@ -52,7 +52,7 @@ def read_app_class(app: object) -> tuple[type[PooledApp], dict[str, object] | No
     app_class = type(app) if isinstance(app, PooledApp) else app
     if not (isinstance(app_class, type) and issubclass(app_class, PooledApp)):
         raise InvalidInput(
-            f"got {as_given(app, 60)}, expected a class of an app",
+            f"got {format_input(app, 60)}, expected a class of an app",
             hint="pass the class itself: wallet.deploy(Lending)",
         )
     return app_class, constructor_values

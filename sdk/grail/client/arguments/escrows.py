@@ -17,8 +17,8 @@ from grail.draft.escrow import (
 from grail.errors import InvalidInput, WrongArguments
 from grail.protocol.charms.app import App
 from grail.types import OutPoint
-from grail.user_input.quantities import reject_decimal, split_amount, whole
-from grail.user_input.short_repr import as_given
+from grail.user_input.quantities import read_integer, reject_decimal, split_amount
+from grail.user_input.short_repr import format_input
 from grail.wallet.amount_reader import Asset, convert_amount, parse_amount
 
 LIMIT = "least"
@@ -32,7 +32,7 @@ def read_place_delay(holding: object, delay: int | None) -> int:
             "place: missing a required argument: 'holding'",
             hint="pass an app and the units by token, or the result of desk.sell(...)",
         )
-    return DEFAULT_RECOVERY_DELAY if delay is None else whole(delay, "blocks")
+    return DEFAULT_RECOVERY_DELAY if delay is None else read_integer(delay, "blocks")
 
 
 def read_escrow(
@@ -42,13 +42,14 @@ def read_escrow(
     labels = tokens.labels
     if not isinstance(holding, Mapping):
         raise InvalidInput(
-            f"{escrow_class.name}: got {as_given(holding, 40)}, expected a dict of token amounts",
+            f"{escrow_class.name}: got {format_input(holding, 40)}, "
+            "expected a dict of token amounts",
             hint="pass a dict, such as {usd: 100}",
         )
     amounts = dict[App | Sats, int]()
     for key, size in holding.items():
         token = None if isinstance(key, Sats) else labels.token(key)
-        amounts[token or SATS] = whole(convert_amount(labels, size, token), "units")
+        amounts[token or SATS] = read_integer(convert_amount(labels, size, token), "units")
         if token is not None:
             reject_decimal(size, labels.format_unit(token))
     types = dict(zip(dict(escrow_class.fields), escrow_class.types, strict=True))
@@ -81,7 +82,7 @@ def read_escrow_fields(escrow_class: CoinClass, numbers: Mapping[str, object]) -
             f"{escrow_class.name}: {', '.join(wrong_names)} missing or unknown",
             hint=f"pass {', '.join(names)}",
         )
-    values = [whole(numbers[name], name) for name in names]
+    values = [read_integer(numbers[name], name) for name in names]
     for name, number in zip(names, values, strict=True):
         if not 0 <= number <= MAX_AMOUNT:
             raise InvalidInput(f"{escrow_class.name}: {name}: got {number}, expected 0 to 2^64 - 1")
@@ -98,7 +99,7 @@ def read_order_to_take_back(placed: object) -> OutPoint:
     """Return the outpoint of the order that `take_back` got. Raises `InvalidInput`."""
     if not isinstance(placed, CoinView | PlacedOrder):
         raise WrongArguments(
-            f"got {as_given(placed)}, expected an order",
+            f"got {format_input(placed)}, expected an order",
             hint="pass an order from app.positions, or from desk.orders()",
         )
     if not isinstance(placed.handle, OutPoint):

@@ -11,7 +11,7 @@ from grail.errors import InvalidInput
 from grail.protocol.charms.app import App
 from grail.user_input.amount_parser import BITCOIN_UNITS, OTHER_BITCOIN_UNITS
 from grail.user_input.amount_text import AmountText
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.wallet.amount_reader import ParsedAmount, parse_amount
 from grail.wallet.names import Labels
 
@@ -44,7 +44,7 @@ def check_header_unit(labels: Labels, column: NumberColumn, tokens: Collection[A
             return  # `USD` above amounts of USDC, or `BTC` above WBTC
         alternative = "rename the column"
     raise InvalidInput(
-        f"the column {as_given(column.header, 40)} would be read in {actual}, not in {name}",
+        f"the column {format_input(column.header, 40)} would be read in {actual}, not in {name}",
         hint=f"if it counts {name}, {_suggest_unit(labels, name, one)}; if not, {alternative}",
     ).with_code("ambiguous_amount")
 

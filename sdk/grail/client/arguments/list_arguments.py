@@ -18,7 +18,7 @@ from grail.contract.datatypes.abi.composites import (
 from grail.contract.datatypes.abi.defined import OptionalType
 from grail.contract.datatypes.abi.types import prefix_errors
 from grail.errors import InvalidInput
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 
 
 def find_deploy_lists(description: Description) -> dict[str, list[str]]:
@@ -88,7 +88,7 @@ def _read_list_items(
     if isinstance(value, str):
         values = [*split_on_commas(value, method.types[item_names[0]])] or [""]
     if len(values) != len(item_names):
-        problem = "is missing" if value is None else f"has {len(values)}: {as_given(value, 60)}"
+        problem = "is missing" if value is None else f"has {len(values)}: {format_input(value, 60)}"
         raise InvalidInput(
             f"{method.name}: {name} {problem}, expected a list of {len(item_names)}",
             hint=f"write {name}=[a, b, ...]; in a shell, put commas between the items",

@@ -35,7 +35,7 @@ from grail.client.orders.views import PlacedOrder
 from grail.contract.app_class.utxo_classes import SATS, Sats
 from grail.contract.compiled.description import CoinClass
 from grail.contract.datatypes.abi.composites import EscrowsType
-from grail.display import amount
+from grail.display import format_amount
 from grail.display.amounts import Denomination
 from grail.draft.app_call import Asked
 from grail.draft.assembled import Assembled
@@ -59,7 +59,7 @@ from grail.payments.recovery import has_paid
 from grail.payments.send import Payer, send
 from grail.protocol.charms.app import App
 from grail.types import OutPoint, Txid, TxOut
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.wallet.coins import Coin
 from grail.wallet.names import Token
 
@@ -187,7 +187,8 @@ async def _place_order(
 def _read_app(wallet: Payer, app: object) -> AsyncDeployedApp:
     if (deployed := _unwrap_app(app)) is None:
         raise WrongArguments(
-            f"got {as_given(app)}, expected an app", hint="pass the result of deploy() or net.app()"
+            f"got {format_input(app)}, expected an app",
+            hint="pass the result of deploy() or net.app()",
         )
     return deployed.for_wallet(wallet)
 
@@ -275,7 +276,7 @@ def _make_operation(
 
 
 def _format_holding(token: Denomination, units: int) -> str:
-    return amount(units, token) if token.decimals else f"{units} {token.name}"
+    return format_amount(units, token) if token.decimals else f"{units} {token.name}"
 
 
 def make_place_kwargs(

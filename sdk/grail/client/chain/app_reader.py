@@ -19,8 +19,8 @@ from grail.client.app_coins import (
     CoinView,
     CoinViews,
     Positions,
+    get_kind_and_serial,
     list_held_tokens,
-    serial_of,
 )
 from grail.client.app_results import Renamed
 from grail.client.apps.amount_declarations import load_declarations, read_declarations
@@ -43,7 +43,7 @@ from grail.contract.execution.plain.around import ReplayResolver
 from grail.contract.execution.plain.coins import Coin as PlainCoin
 from grail.contract.language.liquidity_actions import find_declared_liquidity
 from grail.contract.measure import recording
-from grail.display import text_of
+from grail.display import format_cell_text
 from grail.draft.app_call import NO_COIN, AppCall, AppOnChain, Asked, Planned, draft_app_calls
 from grail.draft.draft import Purse
 from grail.draft.escrow import OpenEscrow, iter_open_escrows
@@ -60,7 +60,7 @@ from grail.protocol.charms.app import App, Contract
 from grail.protocol.charms.fact_list import Name
 from grail.protocol.charms.spell import MAX_CONTRACTS
 from grail.protocol.charms.state import element, kind_of
-from grail.runtime.web_wording import advice
+from grail.runtime.web_wording import add_web_wording
 from grail.types import OutPoint
 from grail.wallet.amount_formatter import Declarations
 from grail.wallet.coins import Coin
@@ -74,7 +74,7 @@ MAX_VISITS = 2 * MAX_CONTRACTS
 
 A limit on the depth would not do: 30 apps that each name the next one twice make 2^30 visits."""
 
-_TOO_OLD_HINT = advice(
+_TOO_OLD_HINT = add_web_wording(
     "omit this escrow. Its owner can call wallet.take_back(app, escrow), from the height that "
     "app.positions shows as take_back_at",
     web="omit this escrow. Its owner can take it back, starting at the height take_back_at",
@@ -388,7 +388,8 @@ class AppReader:
             for values, view in ((old, before), (new, after)):
                 values[token.name] = token.format_number(view.holds.get(token.name, 0))
         changes = [
-            f"{name} was {text_of(old.get(name, 0))}, is {text_of(new.get(name, 0))}"
+            f"{name} was {format_cell_text(old.get(name, 0))}, "
+            f"is {format_cell_text(new.get(name, 0))}"
             for name in {**old, **new}
             if old.get(name) != new.get(name)
         ]
@@ -407,11 +408,13 @@ class AppReader:
         ledger = self.session.ledger
         nft = self.contract.nft
         views = self.views(self.now())
-        serial = serial_of(views.of(coin))
+        serial = get_kind_and_serial(views.of(coin))
 
         def find_coin(coins: Iterable[Coin]) -> Coin | None:
             app_coins = (each for each in coins if nft in each.charms)
-            return next((each for each in app_coins if serial_of(views.of(each)) == serial), None)
+            return next(
+                (each for each in app_coins if get_kind_and_serial(views.of(each)) == serial), None
+            )
 
         version = coin
         yield version
@@ -528,7 +531,9 @@ class AppReader:
         if chain.pool is not None:
             self._evaluate_state(chain)  # warns if `before` fails: then no query has an answer
         coin_views = map(views.of, self._find_guarded_coins())
-        coins = sorted((coin for coin in coin_views if serial_of(coin)[0]), key=serial_of)
+        coins = sorted(
+            (coin for coin in coin_views if get_kind_and_serial(coin)[0]), key=get_kind_and_serial
+        )
         coins = [
             replace(coin, fields={**coin.fields, **self._run_coin_queries(chain, coin)})
             for coin in coins
@@ -565,7 +570,7 @@ class AppReader:
         nft = self.contract.nft
         coins = views.after(planned.outcome)[1:]
         outputs = planned.list_made_coins(self.contract)
-        views_by_serial = {serial_of(view): view for view in map(views.of, outputs)}
+        views_by_serial = {get_kind_and_serial(view): view for view in map(views.of, outputs)}
         main_utxos = [coin for coin in outputs if kind_of(coin.charms[nft]) == 0]
         if len(main_utxos) != 1:
             return coins
@@ -575,11 +580,11 @@ class AppReader:
                 coin,
                 fields={
                     **coin.fields,
-                    **self._run_coin_queries(app_after, views_by_serial[serial_of(coin)]),
+                    **self._run_coin_queries(app_after, views_by_serial[get_kind_and_serial(coin)]),
                 },
             )
             for coin in coins
-            if serial_of(coin) in views_by_serial
+            if get_kind_and_serial(coin) in views_by_serial
         ]
 
     async def ask(self, name: str, given: Sequence[object], named: Mapping[str, object]) -> Any:

@@ -193,14 +193,14 @@ async def attach_keys(
 
 async def store_app(handle: AsyncDeployedApp, deployment: Deployment, *, is_repeat: bool) -> None:
     """Store what this machine needs to use the app without its class."""
-    from grail.contract.pipeline.pooled_compiler import packed_description
+    from grail.contract.pipeline.pooled_compiler import pack_description
 
     session = handle.session
     app = deployment.app
     description = deployment.description
     vk = description.compiled.vk
     if session.known_apps.get_description(vk) is None:
-        raw = deployment.packed or await anyio.to_thread.run_sync(packed_description, description)
+        raw = deployment.packed or await anyio.to_thread.run_sync(pack_description, description)
         session.known_apps.save_app(description.compiled.bundle, raw)
     await children.store_descriptions(session, [*deployment.family, *deployment.minters])
     if not is_repeat:

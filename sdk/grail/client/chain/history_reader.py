@@ -29,7 +29,7 @@ from grail.wallet.coins import Coin
 from grail.wallet.tx_stages import list_made_coins, list_spent_coins
 
 
-async def history(
+async def read_app_history(
     app: AsyncDeployedApp,
     most: int | None = None,
     *,

@@ -22,7 +22,7 @@ from grail.payments.recovery import resume_call
 from grail.payments.send import Payer, send, with_shortlist
 from grail.protocol.charms import spell as spells
 from grail.protocol.charms.app import App
-from grail.wallet.coins import INPUT_VSIZE, MOST_COINS, Coin, plain
+from grail.wallet.coins import INPUT_VSIZE, MOST_COINS, Coin, list_plain_coins
 from grail.wallet.shortlist import Shortlist
 
 OPERATION_NAME = "merge"
@@ -162,7 +162,11 @@ class CoinMerger:
         candidates = [coin for coin in coins if coin.height is not None]
         token = self.token
         if token is None:
-            return [coin for coin in plain(candidates) if coin.sats > INPUT_VSIZE * funding.rate]
+            return [
+                coin
+                for coin in list_plain_coins(candidates)
+                if coin.sats > INPUT_VSIZE * funding.rate
+            ]
         candidates += [coin for coin in coins if coin.height is None and len(coin.charms) > 1]
         token_coins = [coin for coin in candidates if coin.units(token)]
         return sorted(

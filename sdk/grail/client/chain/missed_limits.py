@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from grail.client.guards.trade_limits import CAUSE_OTHERS_FASTER, CAUSE_PRICE_MOVED, Quoted
-from grail.payments.block_state import charms_at
+from grail.payments.block_state import get_output_charms
 from grail.payments.session import Session
 from grail.protocol.charms.app import App
 from grail.protocol.charms.state import kind_of
@@ -47,7 +47,9 @@ def _attribute_calls_between(
             return CAUSE_OTHERS_FASTER
         outputs = map(tx.outpoint, range(len(tx.outputs)))
         main_outpoints = (
-            output for output in outputs if kind_of(charms_at(session, output).get(nft)) == 0
+            output
+            for output in outputs
+            if kind_of(get_output_charms(session, output).get(nft)) == 0
         )
         outpoint = next(main_outpoints, tx.outpoint(0))
         cause = _CAUSE_OWN_CALL

@@ -9,7 +9,7 @@ from typing import Protocol
 
 from grail.client.deposits import PendingDeposit
 from grail.client.holdings import Holdings
-from grail.display import amount
+from grail.display import format_amount
 from grail.display.key_figures import abbreviate_token
 from grail.draft.assembled import Context
 from grail.draft.draft import CARRIER
@@ -48,7 +48,9 @@ async def list_money_elsewhere(wallet: MoneyOwner) -> list[MoneyElsewhere]:
     session = wallet.session
     found = []
     if sats := sum(deposit.sats for deposit in await wallet.deposits()):
-        found.append(MoneyElsewhere(None, f"{amount(sats)} deposited, and not yet pegged in"))
+        found.append(
+            MoneyElsewhere(None, f"{format_amount(sats)} deposited, and not yet pegged in")
+        )
     coins_by_app: dict[Contract, list[Coin]] = {}
     for app, coin in _iter_coins_in_apps(session, await session.refresh(), wallet.account.script):
         coins_by_app.setdefault(app, []).append(coin)
@@ -78,6 +80,8 @@ def _describe_coins(session: Session, coins: Sequence[Coin]) -> str:
         total.update({token: n for token, n in named(coin.charms, session.labels).items() if n})
         total["sats"] += coin.sats - CARRIER
     tokens = session.labels.denominations
-    held = ", ".join(amount(n, abbreviate_token(tokens.of(name))) for name, n in (+total).items())
+    held = ", ".join(
+        format_amount(n, abbreviate_token(tokens.of(name))) for name, n in (+total).items()
+    )
     count = "1 open position" if len(coins) == 1 else f"{len(coins):,} open positions"
     return f"{count} with {held}" if held else count

@@ -24,7 +24,7 @@ from grail.apps.zkbtc.peg_out_parts import (
 from grail.client.chain.max_amount.earlier_amount import find_earlier_amount
 from grail.client.chain.max_amount.whole_balance import FixedAmount, WholeBalance, resolve_amount
 from grail.client.results.peg_out_results import PegOutPreview, PegOutReceipt
-from grail.display import amount
+from grail.display import format_amount
 from grail.draft.assembled import Act, Assembled
 from grail.draft.draft import Purse
 from grail.draft.fee_limit import FeeLimit
@@ -41,7 +41,7 @@ from grail.payments.operation import Operation
 from grail.payments.receipt import Receipt
 from grail.payments.send import Payer, send
 from grail.payments.session import Session
-from grail.runtime.web_wording import advice
+from grail.runtime.web_wording import add_web_wording
 from grail.storage.store import BLOCK_TIME_FILE
 from grail.wallet.account import WatchOnlyAccount
 from grail.wallet.coins import Coin
@@ -55,7 +55,7 @@ BRANCH_DEPTH = 8
 Operators limit a transaction's ancestors to 24, so two branches let 40 peg-outs into one block.
 """
 
-_FINISH_FIRST_HINT = advice(
+_FINISH_FIRST_HINT = add_web_wording(
     "nothing was paid now. Run wallet.retry(), or `grail retry`: it sends only the rest. "
     "To drop the rest, run wallet.give_up(), or `grail give-up`",
     web="nothing was paid now. Use Retry under Pending calls (POST retry): it sends only the rest. "
@@ -106,9 +106,10 @@ def _explain_errors(session: Session, funding: Purse, burn: int, pay_to: bytes) 
         if not backing < burn <= balance:
             raise
         raise InsufficientFunds(
-            f"the vault has only {amount(backing)} for {amount(burn, 'zkBTC')}: a theft has taken "
+            f"the vault has only {format_amount(backing)} for {format_amount(burn, 'zkBTC')}: "
+            "a theft has taken "
             "bitcoin that backed zkBTC",
-            hint=f"peg out {amount(backing, 'zkBTC')} instead"
+            hint=f"peg out {format_amount(backing, 'zkBTC')} instead"
             if backing
             else "keep the zkBTC: it can be pegged out only if new deposits fill the vault",
         ).with_code("vault_short", maximum=backing) from exc

@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from grail.apps.pool.quotes import (
-    pool_port,
+    get_pool_port,
 )
 from grail.calls.name_hints import explain_keywords
 from grail.calls.open_payments import tracks_payments
@@ -46,7 +46,7 @@ from grail.client.together.routes import (
     Route,
     reject_forked_pool,
 )
-from grail.display.amounts import short_amount
+from grail.display.amounts import format_short_amount
 from grail.draft.fee_limit import FeeLimit
 from grail.errors import InvalidInput, LimitMissed
 from grail.payments.receipt import Receipt
@@ -152,7 +152,7 @@ async def swap(
             quotes.append(order.quote([market], session.ledger.height, quotes))
         except LimitMissed as exc:
             if quoted_outpoints and (spender := session.ledger.spender(quoted_outpoints[-1])):
-                quoted = short_amount(quotes[-1].taken, market.denomination(1 - side))
+                quoted = format_short_amount(quotes[-1].taken, market.denomination(1 - side))
                 message = f"{exc.args[0]}; {spender} was faster, the quote was {quoted}"
                 exc.args = (message, *exc.args[1:])
             raise
@@ -205,7 +205,7 @@ def _build_swap_market(app: AsyncDeployedApp, sender: bytes) -> Quotes:
     if app.contract.vk != app.session.apps.pool.vk:
         return market
     formula = build_constant_product_market(
-        pool_port(app.session, app.contract), market.name, market.names, market.denominations
+        get_pool_port(app.session, app.contract), market.name, market.names, market.denominations
     )
 
     def simulate_trade(side: int, units: int) -> Run:

@@ -9,7 +9,7 @@ from grail.bitcoin.addresses import to_address
 from grail.bitcoin.network import Chain
 from grail.client.keystore import WALLET, AsyncKeystore
 from grail.crypto.schnorr import KeyPair
-from grail.display import amount, notebook
+from grail.display import format_amount, notebook
 from grail.errors import InvalidInput
 from grail.payments.session import Session
 from grail.protocol.keystore.authenticator import Authenticator
@@ -53,7 +53,7 @@ async def restore_from_passkey(
     original_name = backup.name.removeprefix(WALLET)
     account = Account.restore_in(session.store, file, session.network.chain, backup.value)
     if name != original_name:  # the user may have chosen another one of his passkeys
-        notebook.note(f"{name} is the wallet that was backed up as {original_name}")
+        notebook.show_note(f"{name} is the wallet that was backed up as {original_name}")
     return account
 
 
@@ -85,12 +85,12 @@ def report_coins_elsewhere(
         ever, block_range = (
             ("", f"from block {ledger.first:,} on") if ledger.first else ("ever ", "")
         )
-        notebook.note(
+        notebook.show_note(
             f"nothing was {ever}paid to the taproot addresses of these words "
             f"{block_range or 'on this chain'}; if you expected coins, {cause}"
         )
     if ledger.first:
-        notebook.note(
+        notebook.show_note(
             f"this wallet does not see coins from before block {ledger.first:,}. If this seed "
             f"has any, send them to {account.address} with another wallet program"
         )
@@ -102,7 +102,8 @@ def report_coins_elsewhere(
     ]
     more_note = f" and {len(addresses) - MAX_LISTED:,} more" if len(addresses) > MAX_LISTED else ""
     return (
-        f"{amount(sum(coin.sats for coin in coins))} of this seed are at addresses that only "
+        f"{format_amount(sum(coin.sats for coin in coins))} of this seed are at "
+        "addresses that only "
         f"other wallet programs use: {', '.join(addresses[:MAX_LISTED])}{more_note}. "
         f"With such a program, pay them to {account.address}"
     )

@@ -59,7 +59,7 @@ async def publish_roster(
     return await session.complete("roster", built, account, intent=intent, give_up=give_up)
 
 
-async def books(session: Session) -> Reserves:
+async def read_reserves(session: Session) -> Reserves:
     """The present reserves, including unconfirmed coins."""
     await session.refresh()
     ledger = session.ledger

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 
 from grail.bitcoin.tx import Tx
 from grail.client.app_results import find_spent_coins
-from grail.display import amount
+from grail.display import format_amount
 from grail.draft.draft import CARRIER
-from grail.payments.block_state import charms_at
+from grail.payments.block_state import get_output_charms
 from grail.payments.session import Session
 from grail.protocol.charms.app import TOKEN, Contract
 from grail.protocol.charms.guarded_coins import quorum_scripts
@@ -72,9 +72,9 @@ def describe_theft(session: Session, tx: Tx) -> str:
 def describe_vault_loss(theft: PublishedTheft) -> str:
     """Say what a theft of zkBTC's vault, or of a deposit, has done."""
     if not theft.deposit_sats:
-        return f"the vault lost {amount(theft.lost.get('sats', 0))}"
+        return f"the vault lost {format_amount(theft.lost.get('sats', 0))}"
     share = "no" if theft.is_void else "too little"
-    deposit = f"a deposit of {amount(theft.deposit_sats)}"
+    deposit = f"a deposit of {format_amount(theft.deposit_sats)}"
     return f"{deposit} went into the vault, but its owner got {share} zkBTC"
 
 
@@ -110,7 +110,9 @@ def sum_funds(coins: Iterable[Coin], labels: Labels) -> Counter[str]:
 
 def format_funds(funds: Mapping[str, int], labels: Labels) -> str:
     """Format a result of `sum_funds`."""
-    return " and ".join(amount(n, labels.denominations.of(name)) for name, n in funds.items())
+    return " and ".join(
+        format_amount(n, labels.denominations.of(name)) for name, n in funds.items()
+    )
 
 
 def _was_let_through(verdict: Validated, contract: Contract) -> bool:
@@ -141,7 +143,7 @@ def _measure_theft(
     is_vault = contract == session.zkbtc
     if is_vault or not is_void:  # an app cannot spend sats that came back without a state
         returned = (
-            Coin(tx.outpoint(index), output, charms_at(session, tx.outpoint(index)))
+            Coin(tx.outpoint(index), output, get_output_charms(session, tx.outpoint(index)))
             for index, output in enumerate(tx.outputs)
             if output.script in scripts
         )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from grail.display import amount
+from grail.display import format_amount
 from grail.display.amounts import Denomination
 
 
@@ -16,8 +16,8 @@ def describe_leftovers(
     for index, (offered, paid, token) in enumerate(zip(offers, payments, tokens, strict=False)):
         if paid >= offered:
             continue
-        part = f"only {amount(paid, token)} of {amount(offered, token)}"
-        rest = amount(offered - paid, token)
+        part = f"only {format_amount(paid, token)} of {format_amount(offered, token)}"
+        rest = format_amount(offered - paid, token)
         if index:
             rows.append(("left over", f"you also get {rest}, as pool {index + 1} takes {part}"))
         else:

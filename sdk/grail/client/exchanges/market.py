@@ -24,8 +24,14 @@ from grail.contract.app_class.utxo_classes import CARRIER
 from grail.contract.compiled.description import Description
 from grail.contract.compiled.description_checks.sales import Sale, resolve_pairs
 from grail.contract.language.trades import EXAMPLE
-from grail.display import amount
-from grail.display.amounts import NO_DECIMALS, Denomination, Denominations, PriceScale, short_amount
+from grail.display import format_amount
+from grail.display.amounts import (
+    NO_DECIMALS,
+    Denomination,
+    Denominations,
+    PriceScale,
+    format_short_amount,
+)
 from grail.errors import GrailError, InvalidInput, Unsatisfied
 from grail.protocol.charms.app import App, Contract
 from grail.runtime import web_wording
@@ -48,12 +54,12 @@ MAX_CARRIER_SATS = 2 * CARRIER
 MAX_CACHED_FILLS = 256
 """Maximum number of trades that a market remembers."""
 
-_NOT_A_TRADE_HINT = web_wording.advice(
+_NOT_A_TRADE_HINT = web_wording.add_web_wording(
     "its action is not a simple trade: call app.preview(...) to see what it does",
     web="its action is not a simple trade: preview that action to see what it does",
 )
 
-_OTHER_TOKEN_HINT = web_wording.advice(
+_OTHER_TOKEN_HINT = web_wording.add_web_wording(
     "check which token it pays out, with app.preview(...)",
     web="preview its action to see which token it pays out",
 )
@@ -279,18 +285,19 @@ class Quotes:
         try:
             run = self.run(side, units)
         except GrailError as exc:
-            message = f"{self.name} refuses {amount(units, self.denomination(side))}: {exc.args[0]}"
+            offer = format_amount(units, self.denomination(side))
+            message = f"{self.name} refuses {offer}: {exc.args[0]}"
             raise InvalidInput(message, hint=exc.hint or "try another amount") from exc
         amount_in = -run.gets[side]
         amount_out = run.gets[1 - side]
         if amount_in > units or amount_out < 0 or run.is_costly:
             raise InvalidInput(
                 f"{self.name} would take more than "
-                f"the {amount(units, self.denomination(side))} offered",
+                f"the {format_amount(units, self.denomination(side))} offered",
                 hint=_NOT_A_TRADE_HINT,
             )
         if amount_in < 1 or amount_out < 1:
-            message = f"{amount(units, self.denomination(side))} buys nothing at {self.name}"
+            message = f"{format_amount(units, self.denomination(side))} buys nothing at {self.name}"
             raise InvalidInput(message, hint=self._explain_empty_trade(side, units, run))
         if len(self._fills) >= MAX_CACHED_FILLS:
             self._fills.clear()
@@ -308,7 +315,7 @@ class Quotes:
                 return "pay in more"
             if run.gets[side]:
                 # Only net amounts are known, so a payout looks the same as a partly taken offer.
-                returned = amount(units + run.gets[side], self.denomination(side))
+                returned = format_amount(units + run.gets[side], self.denomination(side))
                 return (
                     f"its action returns {returned} but pays no {wanted}: {advice}. "
                     "If that is only your change, offer more"
@@ -345,8 +352,9 @@ class Quotes:
             if (fill := self._find_smallest_offer(side, wanted, guess, accepted_offer)) is not None:
                 return fill
         raise InvalidInput(
-            f"no payment buys {amount(wanted, self.denomination(1 - side))} at {self.name}, "
-            f"which holds {short_amount(self.reserves[1 - side], self.denomination(1 - side))}",
+            f"no payment buys {format_amount(wanted, self.denomination(1 - side))} at {self.name}, "
+            "which holds "
+            f"{format_short_amount(self.reserves[1 - side], self.denomination(1 - side))}",
             hint="buy less",
         )
 

@@ -17,7 +17,7 @@ from grail.calls.user_warnings import warn
 from grail.contract.app_class.utxo_classes import CARRIER
 from grail.contract.compiled.description import Description
 from grail.contract.compiled.description_checks.sales import resolve_pairs
-from grail.display import amount
+from grail.display import format_amount
 from grail.display.amounts import Denomination, Denominations
 from grail.errors import GrailError, InvalidInput, Unsatisfied
 
@@ -181,7 +181,7 @@ def format_lopsided_deposit_warning(
     low_ratio, high_ratio = sorted(units / max(offer, 1) for (units, _), offer in pairs)
     if not 0 < low_ratio * MAX_PRICE_RATIO < high_ratio <= 1:
         return ""
-    taken = " and ".join(amount(units, tokens.of(name)) for units, name in sorted(payments))
+    taken = " and ".join(format_amount(units, tokens.of(name)) for units, name in sorted(payments))
     suffix = " units" if any(name in tokens.decimals for _, name in payments) else ""
     return (
         f"of the amounts {offers[0]:,} and {offers[1]:,}{suffix}, this takes "
@@ -232,11 +232,11 @@ def check_order(
         if min_out > 2 * amount_out:
             message = (
                 f"{label}: {format_limit(keyword, min_out, tokens.of(token_out))}, "
-                f"and this would get {amount(amount_out, tokens.of(token_out))} now"
+                f"and this would get {format_amount(amount_out, tokens.of(token_out))} now"
             )
             message += ": nobody fills it until the price is more than twice as good"
             token = tokens.of(token_out)
             warn(make_limit_warning(message, "high_minimum", min_out, amount_out, token))
     if sats > MUCH:
-        message = f"{label}: whoever fills it keeps the {amount(sats)} in it"
+        message = f"{label}: whoever fills it keeps the {format_amount(sats)} in it"
         warn(UserWarning(f"{message}; about 1,500 sats are enough to pay the filler's fee"))

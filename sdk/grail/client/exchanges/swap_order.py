@@ -24,7 +24,12 @@ from grail.client.exchanges.paths import (
     quote_path,
 )
 from grail.client.guards.total_limits import TotalLimits
-from grail.client.guards.trade_limits import CALL_AGAIN_HINT, NEW_QUOTE_HINT, Quoted, stale
+from grail.client.guards.trade_limits import (
+    CALL_AGAIN_HINT,
+    NEW_QUOTE_HINT,
+    Quoted,
+    make_stale_error,
+)
 from grail.client.together.routes import (
     OWN_LIMIT_HINT,
     HasRoute,
@@ -34,11 +39,11 @@ from grail.client.together.routes import (
     read_pools,
     read_size,
 )
-from grail.display import amount
+from grail.display import format_amount
 from grail.display.amounts import (
     SATS_DENOMINATION,
     Denomination,
-    short_unit,
+    get_short_unit_label,
 )
 from grail.draft.fee_limit import FeeLimit
 from grail.errors import InvalidInput, WrongArguments
@@ -48,7 +53,7 @@ from grail.user_input.quantities import (
     SLIPPAGE,
     at_least,
     is_max_word,
-    limit,
+    read_optional_limit,
     reject_decimal,
     split_amount,
 )
@@ -109,7 +114,7 @@ def read_swap_order(  # noqa: PLR0917 -- the parameters of `swap`
     has_zero_minimum = buy is None and min_out == 0
     min_out = at_least(min_out, "units")
     raw_max_in = max_in
-    max_in = limit(convert_amount(labels, max_in, token), "units")
+    max_in = read_optional_limit(convert_amount(labels, max_in, token), "units")
     size, buying = (0, False) if is_max and buy is None else read_size(units, buy, SWAP_EXAMPLE)
     if (min_out if buying else max_in) is not None:
         raise InvalidInput(
@@ -124,7 +129,7 @@ def read_swap_order(  # noqa: PLR0917 -- the parameters of `swap`
             f"got slippage= and {'max_in' if buying else 'min_out'}=, expected one of them",
             hint="remove one: both limit the price",
         )
-    last_height = limit(deadline, "blocks")
+    last_height = read_optional_limit(deadline, "blocks")
     accepted_loss = max_slippage = read_slippage(slippage)
     if bound is not None or has_zero_minimum:
         accepted_loss = ANY_LOSS
@@ -205,7 +210,7 @@ class Order:
         quote = quote_path(hops, self.size, buying=self.buying)
         if not earlier and self.raw_output is not None:
             if self.buying:
-                reject_decimal(self.raw_output, short_unit(quote.ends[-1]))
+                reject_decimal(self.raw_output, get_short_unit_label(quote.ends[-1]))
             else:
                 check_minimum_scale(self.raw_output, quote.taken, quote.ends[-1])
         self.check_quote(quote)
@@ -225,10 +230,10 @@ class Order:
         if self.bound is None:
             return
         if self.buying and paid > self.bound:
-            maximum = amount(self.bound, names[0])
-            message = f"pay {amount(paid, names[0])}, but you pay no more than {maximum}"
+            maximum = format_amount(self.bound, names[0])
+            message = f"pay {format_amount(paid, names[0])}, but you pay no more than {maximum}"
             hint = "pass a larger `max_in`, or wait for a better price"
-            raise stale(
+            raise make_stale_error(
                 f"not sent: you would {message}",
                 paid,
                 self.bound,
@@ -236,10 +241,12 @@ class Order:
                 has_decimals=names[0].decimals > 0,
             ).with_code("limit_missed", token=names[0].name, current=paid, maximum=self.bound)
         if not self.buying and taken < self.bound:
-            minimum = amount(self.bound, names[-1])
-            message = f"get {amount(taken, names[-1])}, but you accept no less than {minimum}"
+            minimum = format_amount(self.bound, names[-1])
+            message = (
+                f"get {format_amount(taken, names[-1])}, but you accept no less than {minimum}"
+            )
             hint = "pass a smaller `min_out`, or wait for a better price"
-            raise stale(
+            raise make_stale_error(
                 f"not sent: you would {message}",
                 taken,
                 self.bound,
@@ -267,10 +274,10 @@ class Order:
         for cost, quoted_cost, token in costs:
             if cost > quoted_cost + quoted_cost * SLIPPAGE // 10_000:
                 message = (
-                    f"not sent: you would pay {amount(cost, token)}, "
-                    f"but the quote was {amount(quoted_cost, token)}"
+                    f"not sent: you would pay {format_amount(cost, token)}, "
+                    f"but the quote was {format_amount(quoted_cost, token)}"
                 )
-                raise stale(
+                raise make_stale_error(
                     message,
                     cost,
                     quoted_cost,

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from grail.apps.pool.quotes import fee_text
 from grail.client.exchanges.declarations import find_stated_fee
 from grail.client.exchanges.market import Quotes
-from grail.display import amount
+from grail.display import format_amount
 from grail.display.amounts import Denomination
 
 
@@ -37,10 +37,10 @@ class TradeFee(NamedTuple):
     def describe(self, token_in: Denomination, token_out: Denomination) -> str:
         """Format the fee, given the tokens that are paid and bought."""
         if self.share is None:
-            return f"about {amount(self.units, token_in)} (estimate)"
+            return f"about {format_amount(self.units, token_in)} (estimate)"
         percent = _format_share(self.share)
         if self.output_units:
-            return f"{amount(self.output_units, token_out)} ({percent} of the output)"
+            return f"{format_amount(self.output_units, token_out)} ({percent} of the output)"
         return f"{fee_text(self.units, token_in)} ({percent})"
 
 

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from grail.client.guards.trade_limits import stale
-from grail.display import amount
+from grail.client.guards.trade_limits import make_stale_error
+from grail.display import format_amount
 from grail.draft.draft import CARRIER
 
 DEFAULT_OUTPUT_LIMIT = 16
@@ -25,8 +25,9 @@ def check_output_cost(
     sats = CARRIER * sum(output_counts)
     max_sats = max(CARRIER * DEFAULT_OUTPUT_LIMIT * len(output_counts), (fee_limit or 0) - fee)
     if sats > max_sats:
-        raise stale(
-            f"{label} calls apps through an interface that take {amount(sats)} of yours for their "
+        raise make_stale_error(
+            f"{label} calls apps through an interface that take {format_amount(sats)} of "
+            "yours for their "
             f"outputs, expected at most {max_sats:,}",
             sats,
             max_sats,

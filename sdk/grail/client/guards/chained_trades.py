@@ -17,9 +17,9 @@ from fractions import Fraction
 from typing import NamedTuple
 
 from grail.apps.pool.price_impact import TradeLoss, format_loss, is_loss_too_high
-from grail.client.together.receipts import total
-from grail.display import amount
-from grail.display.amounts import short_amount
+from grail.client.together.receipts import sum_by_token
+from grail.display import format_amount
+from grail.display.amounts import format_short_amount
 from grail.errors import Refused
 from grail.protocol.charms.app import Contract
 
@@ -76,8 +76,10 @@ class ChainedLoss(NamedTuple):
             return f"in step {numbers[0]}, {self.loss.describe()}"
         loss, token = self.loss, self.loss.tokens[1]
         return (
-            f"steps {', '.join(numbers)} together would get {amount(loss.amount_out, token)}, "
-            f"but {short_amount(loss.fair, token)} at the prices before the first of them: this "
+            f"steps {', '.join(numbers)} together would get "
+            f"{format_amount(loss.amount_out, token)}, "
+            f"but {format_short_amount(loss.fair, token)} at the prices before the first of them: "
+            "this "
             "trade is large for its pools. "
             f"You would lose {format_loss(loss.basis_points)} to price impact"
         )
@@ -146,7 +148,7 @@ def _build_nodes(
     traded = {step for trade in trades for step in trade.steps}
     others = (BlockTrade(range(i, i + 1)) for i in range(len(step_gets)) if i not in traded)
     return [
-        _Node(trade, total(step_gets[step] for step in trade.steps))
+        _Node(trade, sum_by_token(step_gets[step] for step in trade.steps))
         for trade in sorted((*trades, *others), key=lambda trade: trade.steps.start)
     ]
 
@@ -167,7 +169,7 @@ def _is_in_gaining_cycle(start: _Node, nodes: Sequence[_Node], tokens: Collectio
     """Whether the nodes that lead back to `start` cost nothing in sum but their outputs' sats."""
     followers = _list_followers(start, nodes, tokens)
     cycle = [node for node in followers if start in _list_followers(node, nodes, tokens)]
-    gets = total(node.gets for node in cycle)
+    gets = sum_by_token(node.gets for node in cycle)
     return len(cycle) > 1 and all(units >= 0 for name, units in gets.items() if name != "sats")
 
 

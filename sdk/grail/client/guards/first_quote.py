@@ -13,12 +13,12 @@ from typing import Any
 from grail.client.guards.rising_numbers import check_rises
 from grail.client.guards.trade_limits import Quoted, Written
 from grail.errors import DecodeError
-from grail.runtime.web_wording import advice
+from grail.runtime.web_wording import add_web_wording
 from grail.user_input.quantities import SLIPPAGE
 
 CAUSE_SINCE_FIRST_PSBT = "the terms have changed since the call's first PSBT"
 
-_DAMAGED_LIMITS_HINT = advice(
+_DAMAGED_LIMITS_HINT = add_web_wording(
     "nothing was sent. To reset the limits, call wallet.give_up(), or `grail give-up`",
     web="nothing was sent. To reset the limits, revoke all PSBTs (POST give-up)",
 )

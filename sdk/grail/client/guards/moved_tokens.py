@@ -10,7 +10,7 @@ from grail.calls.user_warnings import warn
 from grail.client.arguments.amount_checks import WrittenAmount
 from grail.client.arguments.app_arguments import Arguments
 from grail.client.guards.leaf_values import iter_input_leaves, replace_input_leaves
-from grail.display.amounts import amount
+from grail.display.amounts import format_amount
 from grail.errors import GrailError, InvalidInput
 from grail.protocol.charms.app import App
 from grail.wallet.amount_reader import Asset
@@ -154,7 +154,7 @@ def _sum_moves(moves: Iterable[Move]) -> Counter[tuple[Asset, str]]:
 
 
 def _format_asset(labels: Labels, units: int, asset: Asset) -> str:
-    return amount(units, "sats" if asset is None else labels.denomination(asset))
+    return format_amount(units, "sats" if asset is None else labels.denomination(asset))
 
 
 def _check_equal_numbers(
@@ -225,4 +225,4 @@ def _format_token_hint(units: int) -> str:
 
 
 def _format_moved(labels: Labels, units: int, token: App) -> str:
-    return amount(units, "sats" if token == labels.zkbtc else labels.denomination(token))
+    return format_amount(units, "sats" if token == labels.zkbtc else labels.denomination(token))

@@ -58,7 +58,7 @@ def format_lost_name(name: str) -> str:
 
 def notify_outdated_once(name: str, reason: str, last_note: LastNote | None) -> LastNote:
     """Show the note unless it repeats `last_note`, and return it."""
-    note = getattr(notebook.shell(), "execution_count", 0), reason
+    note = getattr(notebook.get_ipython_shell(), "execution_count", 0), reason
     if note != last_note:
-        notebook.note(f"{name} is outdated: {reason}")
+        notebook.show_note(f"{name} is outdated: {reason}")
     return note

@@ -14,17 +14,17 @@ from grail.client.guards.leaf_values import collect_numbers
 from grail.client.guards.name_clashes import AppWarning
 from grail.contract.datatypes.abi.types import Leaf
 from grail.contract.datatypes.own_tokens import identity
-from grail.display import amount
+from grail.display import format_amount
 from grail.display.amounts import Denomination
 from grail.draft.assembled import Assembled
 from grail.draft.draft import CARRIER
 from grail.errors import InvalidInput, SpellIncorrect
 from grail.protocol.charms.bundle import Bundle
 from grail.protocol.charms.fact_list import OWN, AppRef, FieldRef, Name
-from grail.runtime.web_wording import advice
+from grail.runtime.web_wording import add_web_wording
 from grail.types import TxOut
 
-_NO_OWNER_HINT = advice(
+_NO_OWNER_HINT = add_web_wording(
     "check the owner in the app's method first: if self.leader != grail.NOBODY",
     web="tell the app's author that this action pays an owner who is not set",
 )
@@ -73,7 +73,7 @@ def check_app_payments(
         if payment.units > 0 and not payment.is_collected and not payment.is_adapter:
             is_argument = payment.owner in list_arguments()
             is_user_chosen = is_argument and payment.owner not in collect_numbers(list_stored())
-            amount_text = amount(payment.units, payment.token)
+            amount_text = format_amount(payment.units, payment.token)
             report_lost_payment(label, payment.app_name, amount_text, is_user_chosen=is_user_chosen)
 
 
@@ -82,7 +82,8 @@ def iter_adapter_risks(label: str, payments: Iterable[AppPayment]) -> Iterator[W
     for payment in payments:
         if payment.is_adapter and payment.units > 0:
             yield AppWarning(
-                f"{label} would lose {amount(payment.units, payment.token)}: the exchange pays "
+                f"{label} would lose {format_amount(payment.units, payment.token)}: "
+                "the exchange pays "
                 f"that `to=` its adapter {payment.app_name}, where it stays for ever"
             )
 

@@ -9,9 +9,9 @@ from collections.abc import Sequence
 
 from grail.client.exchanges.swap_order import Order
 from grail.client.guards.total_limits import TotalLimits
-from grail.client.guards.trade_limits import stale
+from grail.client.guards.trade_limits import make_stale_error
 from grail.client.together.receipts import Gain, SwapReceipt
-from grail.display import amount
+from grail.display import format_amount
 from grail.draft.fee_limit import FeeLimit
 from grail.payments.receipt import Receipt
 from grail.wallet.names import Labels
@@ -48,12 +48,13 @@ def check_repeat(
     txid = vars(receipt).get("txid")  # a simulated call has none
     message = (
         f"already sent{f' as {txid}' if txid else ''}: an earlier call with other limits "
-        f"{'paid' if missed.units < 0 else 'got'} {amount(abs(missed.units), token)}, but you "
+        f"{'paid' if missed.units < 0 else 'got'} {format_amount(abs(missed.units), token)}, "
+        "but you "
         f"{'pay at most' if missed.minimum < 0 else 'want at least'} "
-        f"{amount(abs(missed.minimum), token)}"
+        f"{format_amount(abs(missed.minimum), token)}"
     )
     current, bound, name = missed.units, missed.minimum, "minimum"
     if missed.minimum < 0:
         current, bound, name = -current, -bound, "maximum"
-    error = stale(message, current, bound, _REPEAT_HINT, has_decimals=token.decimals > 0)
+    error = make_stale_error(message, current, bound, _REPEAT_HINT, has_decimals=token.decimals > 0)
     raise error.with_code("limit_missed", token=token.name, current=current, **{name: bound})

@@ -15,7 +15,7 @@ from grail.client.guards.trade_limits import (
     Quoted,
     Written,
     find_min_slippage,
-    stale,
+    make_stale_error,
 )
 from grail.display.amounts import replace_hint
 from grail.errors import Refused
@@ -58,7 +58,7 @@ def _raise_for_rise(expected: Quoted, current: Quoted, action: str, slippage: in
             f"not sent: {action} now {outcome}, because the app's state has just changed. "
             "A higher price or debt would be a loss for you"
         )
-        error = stale(message, new, old, has_decimals=current.has_decimals)
+        error = make_stale_error(message, new, old, has_decimals=current.has_decimals)
         raise error.with_code("limit_missed", entry=name, quoted=old, current=new)
 
 

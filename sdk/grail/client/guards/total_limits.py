@@ -29,15 +29,15 @@ from grail.client.guards.trade_limits import (
     Value,
     Written,
     format_missed_limit_hint,
-    stale,
+    make_stale_error,
 )
 from grail.client.together.receipts import (
     Gain,
     add_carrier_sats,
-    total,
+    sum_by_token,
 )
-from grail.display import amount
-from grail.display.amounts import replace_hint, short_amount
+from grail.display import format_amount
+from grail.display.amounts import format_short_amount, replace_hint
 from grail.draft.fee_limit import FeeLimit
 from grail.errors import Refused
 from grail.protocol.charms.app import Contract
@@ -215,7 +215,7 @@ class TotalLimits:
 
         Steps that cost no token in sum cannot lose by it, so an arbitrage may ask for any profit.
         """
-        gets = total(units for units, _ in gains)
+        gets = sum_by_token(units for units, _ in gains)
         if min(gets.values(), default=0) < 0:
             for name in sorted(self.without_unit):
                 token = labels.denominations.of(name)
@@ -230,7 +230,7 @@ class TotalLimits:
             step_gets, _ = gains[step]
             if (units := step_gets.get(name, 0)) < minimum:
                 return MissedMinimum(step, name, units, minimum)
-        gets = total(add_carrier_sats(gains, always=True))
+        gets = sum_by_token(add_carrier_sats(gains, always=True))
         for name, minimum in self.at_least.items():
             if (units := gets.get(name, 0)) < minimum:
                 return MissedMinimum(None, name, units, minimum)
@@ -244,8 +244,8 @@ class TotalLimits:
             return
         step, name, units, minimum = missed
         token = labels.denominations.of(name)
-        outcome = amount(abs(units), token)
-        limit = short_amount(abs(minimum), token)
+        outcome = format_amount(abs(units), token)
+        limit = format_short_amount(abs(minimum), token)
         if step is None:
             message = (
                 f"all steps together {'cost' if units < 0 else 'give'} {outcome}, "
@@ -258,7 +258,7 @@ class TotalLimits:
                 f"but its swap's limit is {limit}"
             )
             hint = "nothing was sent: run the block again with a new quote, or another limit"
-        raise stale(message, units, minimum, hint, has_decimals=token.decimals > 0)
+        raise make_stale_error(message, units, minimum, hint, has_decimals=token.decimals > 0)
 
     def compare(
         self,

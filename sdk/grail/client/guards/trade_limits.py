@@ -15,7 +15,7 @@ from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from typing import Any, TypeGuard
 
-from grail.client.app_coins import CoinView, CoinViews, format_units_note, serial_of
+from grail.client.app_coins import CoinView, CoinViews, format_units_note, get_kind_and_serial
 from grail.client.guards.leaf_values import (
     collect_numbers,
     decode_field_leaves,
@@ -32,14 +32,14 @@ from grail.contract.datatypes.abi.names import Names
 from grail.contract.datatypes.abi.scalars import OWNER, Digest
 from grail.contract.datatypes.bytes32.halves import join_field_pieces
 from grail.contract.datatypes.maps.journal import MapShape, Numbers
-from grail.display import amount, text_of
+from grail.display import format_amount, format_cell_text
 from grail.display.amounts import (
     NO_DECIMALS,
     Denominations,
     add_explanation,
     add_units_hint,
+    format_short_amount,
     get_denominations,
-    short_amount,
 )
 from grail.draft.app_call import Called, Planned
 from grail.draft.escrow import OpenEscrow
@@ -76,7 +76,7 @@ PRICE_VALUE_PARTS = "value", "one"
 
 MAX_SLIPPAGE = 10_000
 
-SEND_PREVIEW_HINT = web_wording.advice(
+SEND_PREVIEW_HINT = web_wording.add_web_wording(
     "allow this result by passing its preview: alice.use(app.preview(alice, ...))",
     web="preview the action, and send that preview",
 )
@@ -269,7 +269,7 @@ class Quoted:
             min_change = expected.change - abs(expected.change) * slippage // 10_000
             if is_lower and change < min_change and not self._records_payment(expected, entry, now):
                 outcome = f"changes {name} by {change:+,} in place of {expected.change:+,}"
-                raise stale(
+                raise make_stale_error(
                     f"{cause}, and {action} now {outcome}",
                     change,
                     expected.change,
@@ -308,7 +308,7 @@ class Quoted:
             value = now.fields.get((coin, name), "gone")
             if not self._is_within_tolerance(expected, value, slippage, now.height - self.height):
                 change = f"{name} of {coin} was {told(expected)}, is {told(value)}"
-                raise stale(
+                raise make_stale_error(
                     f"{action} is not what you were shown: {change}",
                     value,
                     expected,
@@ -328,8 +328,11 @@ class Quoted:
                 before, after = (
                     write.value if write else "nothing" for write in (expected_write, entry)
                 )
-                change = f"it wrote {text_of(before)} to {name}, and now writes {text_of(after)}"
-                error = stale(
+                change = (
+                    f"it wrote {format_cell_text(before)} to {name}, "
+                    f"and now writes {format_cell_text(after)}"
+                )
+                error = make_stale_error(
                     f"{action} is not what you were shown: {change}",
                     after,
                     before,
@@ -467,10 +470,10 @@ def quote_app_changes(
         }
     elif uses_others:  # the app may trade badly
         others |= {("the app", token): units for token, units in changes.gains.items()}
-    holdings_before = {serial_of(coin): coin.holds for coin in changes.before[1:]}
+    holdings_before = {get_kind_and_serial(coin): coin.holds for coin in changes.before[1:]}
     new_serials = list[int]()
     for coin in changes.after[1:]:
-        old_holdings = holdings_before.get(serial_of(coin))
+        old_holdings = holdings_before.get(get_kind_and_serial(coin))
         label = f"{coin.what} {coin.serial}"
         if old_holdings is None:  # its serial number changes if somebody else opens a coin first
             new_serials.append(coin.serial)
@@ -520,7 +523,7 @@ def flatten_coins(
     """Return views whose fields are the leaves of each coin's `stored_fields`."""
     flat_coins = []
     for coin, numbers in zip(coins, stored_fields, strict=True):
-        kind, _ = serial_of(coin)
+        kind, _ = get_kind_and_serial(coin)
         flat_coins.append(replace(coin, fields=decode_field_leaves(classes[kind], numbers, names)))
     return flat_coins
 
@@ -710,10 +713,10 @@ def _check_amounts(
             sign = -1 if units < 0 else 1
             verb = f"{'costs' if units < 0 else 'gives'} {receiver}".strip()
             outcome = (
-                f"{verb} {amount(sign * units, tokens.of(token))} "
-                f"in place of {short_amount(sign * expected_units, tokens.of(token))}"
+                f"{verb} {format_amount(sign * units, tokens.of(token))} "
+                f"in place of {format_short_amount(sign * expected_units, tokens.of(token))}"
             )
-            raise stale(
+            raise make_stale_error(
                 f"{action} now {outcome}",
                 units,
                 expected_units,
@@ -728,7 +731,7 @@ def _check_amounts(
             )
 
 
-def stale(
+def make_stale_error(
     what: str, got: Value, expected: Value, hint: str = "", *, has_decimals: bool = False
 ) -> Refused:
     """The error for an action whose result is no longer within the user's limits.

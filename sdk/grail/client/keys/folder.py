@@ -21,14 +21,14 @@ from grail.display import notebook
 from grail.errors import GrailError, InvalidInput, TooLarge, WrongArguments
 from grail.protocol.requests.files import MAX_FILE
 from grail.storage.hashed_files import HashedFiles, open_download_cache
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 
 
 def read_folder_path(keys: object) -> Path:
     """Return the path of a folder as the user gave it. Raises `WrongArguments`."""
     if not isinstance(keys, str | PathLike) or not str(keys).strip():
         raise WrongArguments(
-            f"keys: got {as_given(keys, 60)}, expected the path of a folder",
+            f"keys: got {format_input(keys, 60)}, expected the path of a folder",
             hint='pass the folder that `grail keys new` created: keys="keys/"',
         )
     return Path(keys).expanduser()
@@ -45,7 +45,7 @@ def load_keys_for_apps(
     ceremony = verify(folder, apps, progress=show_progress)
     keyed_apps = [attach_verified_keys(app, ceremony) for app in apps]
     if show_progress:
-        notebook.note(str(ceremony))
+        notebook.show_note(str(ceremony))
     return keyed_apps
 
 

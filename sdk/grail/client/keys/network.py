@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Self
 
-from grail.apps.shipped import network_apps
+from grail.apps.shipped import compile_network_apps
 from grail.client.keys.folder import attach_verified_keys
 from grail.contract.circuits.ceremony.folder import verify
 from grail.contract.circuits.ceremony.keys import Keys
@@ -26,7 +26,7 @@ class NetworkKeys:
 
         Raises `CeremonyInvalid`, and `InvalidInput` for keys that operators would not sign for.
         """
-        apps = network_apps()
+        apps = compile_network_apps()
         keys = verify(folder, apps, progress=show_progress)
         bundles = [attach_verified_keys(app, keys).bundle for app in apps]
         if any(bundle.setup.single_party for bundle in bundles):

@@ -21,8 +21,8 @@ from grail.errors import (
 )
 from grail.protocol.charms.app import App
 from grail.user_input.basis_points import PER_WHOLE, is_percentage, read_basis_points
-from grail.user_input.quantities import is_max_word, split_amount, whole
-from grail.user_input.short_repr import as_given
+from grail.user_input.quantities import is_max_word, read_integer, split_amount
+from grail.user_input.short_repr import format_input
 from grail.wallet.amount_reader import (
     convert_amount,
     find_price_token,
@@ -40,7 +40,7 @@ def check_amount_types(request: Request) -> None:
         if isinstance(amount, str | Decimal | None):
             continue  # these are read later, with their warnings
         try:
-            whole(amount, "shares" if request.what == REMOVE else "units")
+            read_integer(amount, "shares" if request.what == REMOVE else "units")
         except InvalidInput as exc:
             if request.what == REMOVE and isinstance(amount, float) and 0 < amount < 1:
                 exc.hint = PART_HINT
@@ -115,7 +115,7 @@ def read_amounts(provider: Provider, values: Sequence[Any]) -> Amounts:
             units, token = value.units, value.token
         if token is None and any(other is None for other in values):
             raise InvalidInput(
-                f"got {as_given(value)}, expected an amount with its token, or two amounts",
+                f"got {format_input(value)}, expected an amount with its token, or two amounts",
                 hint=f'write {example}, or "max"',
             )
         side = index if token is None else market.side(token)
@@ -127,7 +127,7 @@ def read_amounts(provider: Provider, values: Sequence[Any]) -> Amounts:
         if isinstance(value, StepAmount):
             cap_sides |= {side} if value.is_cap else set()
         elif text is None:
-            units = whole(value, provider.labels.format_unit(market.pair[side]))
+            units = read_integer(value, provider.labels.format_unit(market.pair[side]))
         typed[side] = units
     has_max = any(map(is_max_word, values))
     caps = [
@@ -137,7 +137,7 @@ def read_amounts(provider: Provider, values: Sequence[Any]) -> Amounts:
     if has_max and not any(caps):
         raise make_empty_error(market.denomination(typed.index(None)))
     if not any(caps) or min(cap or 0 for cap in caps) < 0:
-        got = " and ".join(as_given(value) for value in values if value is not None)
+        got = " and ".join(format_input(value) for value in values if value is not None)
         raise InvalidInput(f"got {got} to add, expected more than 0", hint=f"write {example}")
     for side in cap_sides:
         typed[side] = None
@@ -159,7 +159,7 @@ def read_range(provider: Provider, prices: Any) -> tuple[tuple[int, ...], PriceD
     texts = [end for end in ends if end is not None]
     if len(ends) != 2 or not texts or not all(isinstance(text, str) for text in texts):
         raise InvalidInput(
-            f"prices: got {as_given(prices)}, expected two prices with their token. "
+            f"prices: got {format_input(prices)}, expected two prices with their token. "
             + provider.describe_price(),
             hint=f'write prices=("LOW {direction.unit}", "HIGH {direction.unit}"), with None for '
             'an open end, or prices="full"',
@@ -210,7 +210,7 @@ def _make_narrow_range_error(
         hint += ", as in " + " to ".join(f'"{end} {direction.unit}"' for end in ends)
         example = direction.format_range(provider.to_rates(bounds), is_typable=True)
     return InvalidInput(
-        f"{provider.market.name} rounds both ends of {as_given(prices)} to the same price",
+        f"{provider.market.name} rounds both ends of {format_input(prices)} to the same price",
         hint=hint,
     ).with_code("range_too_narrow", low=low, high=high, price_unit=direction.unit, example=example)
 
@@ -225,7 +225,9 @@ def choose_stake(provider: Provider, position: Any) -> Stake:
             raise InvalidInput(f"this position is in another pool, not in {name}", hint=hint)
         position, listed_rates = position.id, position._rates  # noqa: SLF001 -- in no direction
     if position is not None and (isinstance(position, bool) or not isinstance(position, Integral)):
-        raise InvalidInput(f"position: got {as_given(position)}, expected a position", hint=hint)
+        raise InvalidInput(
+            f"position: got {format_input(position)}, expected a position", hint=hint
+        )
     stakes = [stake for stake in provider.list_stakes() if position in (None, stake.id)]
     if len(stakes) > 1:
         ids = [str(stake.id) for stake in stakes[:MAX_LISTED_IDS]]
@@ -240,7 +242,7 @@ def choose_stake(provider: Provider, position: Any) -> Stake:
             token=provider.labels.show(provider.market.contract.token),
         )
     if not stakes:
-        wanted = "liquidity" if position is None else f"position {as_given(int(position))}"
+        wanted = "liquidity" if position is None else f"position {format_input(int(position))}"
         raise InvalidInput(
             f"this wallet has no {wanted} in {name}",
             hint="list its positions: wallet.liquidity(pool)",
@@ -266,16 +268,16 @@ def read_part(provider: Provider, stake: Stake, part: Any) -> int:
         try:
             size = stake.size * read_basis_points(part, "the part") // PER_WHOLE
         except InvalidInput:
-            message = f"got {as_given(part)}, expected 0.01% to 100%, in steps of 0.01%"
+            message = f"got {format_input(part)}, expected 0.01% to 100%, in steps of 0.01%"
             raise InvalidInput(message, hint=hint) from None
     elif stake.id is None and part is not None:
         try:
-            size = whole(convert_amount(provider.labels, part, token), "shares")
+            size = read_integer(convert_amount(provider.labels, part, token), "shares")
         except InvalidInput as error:
             error.hint = f"{PART_HINT}, or a whole number of shares"
             raise
     else:
-        raise InvalidInput(f"got {as_given(part)}, expected the part to remove", hint=hint)
+        raise InvalidInput(f"got {format_input(part)}, expected the part to remove", hint=hint)
     if size <= 0:
-        raise InvalidInput(f"got {as_given(part)}, which removes nothing", hint=hint)
+        raise InvalidInput(f"got {format_input(part)}, which removes nothing", hint=hint)
     return size

@@ -10,7 +10,7 @@ from grail.client.liquidity.results import LiquidityPosition
 from grail.client.liquidity.steps import Steps
 from grail.display.liquidity_chart import LiquidityChart, sum_ranges
 from grail.errors import InvalidInput
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 
 
 def build_liquidity_chart(
@@ -41,7 +41,7 @@ def build_liquidity_chart(
             chosen_bounds = stake.bounds
     if position is not None and chosen_bounds is None:
         raise InvalidInput(
-            f"{name} has no open position {as_given(position)}",
+            f"{name} has no open position {format_input(position)}",
             hint="pass one of wallet.liquidity(pool), or its id",
         )
     assert provider.price is not None

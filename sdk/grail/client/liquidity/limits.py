@@ -14,16 +14,16 @@ from typing import Any, NamedTuple
 from grail.apps.pool.price_impact import ANY_LOSS
 from grail.apps.pool.stated_limits import check_minimum_scale, warn_of_low_minimum
 from grail.client.arguments.call_options import read_slippage
-from grail.client.guards.trade_limits import stale
+from grail.client.guards.trade_limits import make_stale_error
 from grail.client.liquidity.losses import compute_kept, compute_worth
 from grail.client.liquidity.provider import Provider
 from grail.client.liquidity.terms import ADD, MAX_SHRINKAGE, LiquidityTerms, Request
-from grail.display import amount
+from grail.display import format_amount
 from grail.display.amounts import Denomination
 from grail.errors import InvalidInput
 from grail.user_input.basis_points import PER_WHOLE
 from grail.user_input.quantities import SLIPPAGE, at_least, is_max_word
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.wallet.amount_reader import convert_amount
 
 NEW_QUOTE_HINT = "make a new quote, or allow a worse result with slippage="
@@ -79,9 +79,9 @@ class Limits:
         for minimum, units in self._pair_with_results(provider, terms):
             check_minimum_scale(minimum.written, units, minimum.token, minimum.keyword)
             if units < minimum.units:
-                raise stale(
-                    f"not sent: you would get {amount(units, minimum.token)}, below your "
-                    f"minimum of {amount(minimum.units, minimum.token)}",
+                raise make_stale_error(
+                    f"not sent: you would get {format_amount(units, minimum.token)}, below your "
+                    f"minimum of {format_amount(minimum.units, minimum.token)}",
                     units,
                     minimum.units,
                     "pass a smaller min_out, or wait for a better price",
@@ -115,7 +115,7 @@ class Limits:
             return [_Minimum("min_out", min_out, shares, labels.denomination(token))]
         if not isinstance(min_out, tuple | list) or len(min_out) != 2:
             raise InvalidInput(
-                f"min_out: got {as_given(min_out)}, expected a minimum for each token",
+                f"min_out: got {format_input(min_out)}, expected a minimum for each token",
                 hint=f"pass two amounts, of {' and '.join(market.names)}",
             )
         minimums = []
@@ -142,7 +142,7 @@ def check_terms(
     else:
         return
     message = f"not sent: {provider.market.name} has changed: {change}"
-    raise stale(message, now.size, shown.size, NEW_QUOTE_HINT)
+    raise make_stale_error(message, now.size, shown.size, NEW_QUOTE_HINT)
 
 
 def check_not_shrunk(
@@ -160,7 +160,7 @@ def check_not_shrunk(
             f"not sent: {provider.market.name} has changed: it would take only {percent:g} % of "
             f"your deposit's worth, {provider.format_pair(paid)} of {provider.format_pair(quoted)}"
         )
-        raise stale(message, now.size, shown.size, NEW_QUOTE_HINT).with_code(
+        raise make_stale_error(message, now.size, shown.size, NEW_QUOTE_HINT).with_code(
             "deposit_shrunk",
             shrinkage_bps=math.ceil((1 - part) * PER_WHOLE),
             **provider.list_details(now),

@@ -8,7 +8,7 @@ from __future__ import annotations
 from grail.apps.pool.quotes import PoolPort
 from grail.client.liquidity.terms import ADD, COLLECT, Request
 from grail.errors import InvalidInput
-from grail.user_input.quantities import MAX, is_max_word, whole
+from grail.user_input.quantities import MAX, is_max_word, read_integer
 from grail.wallet.amount_reader import convert_amount
 from grail.wallet.names import Labels
 
@@ -27,7 +27,7 @@ def read_old_identity(
     tokens = [pool.asset_a, pool.asset_b] if request.what == ADD else [pool.contract.token]
     pairs = zip(request.amounts, tokens, strict=True)
     try:
-        return tuple(whole(convert_amount(labels, value, token)) for value, token in pairs)
+        return tuple(read_integer(convert_amount(labels, value, token)) for value, token in pairs)
     except InvalidInput:  # one amount, "max" or a percentage
         return None
 

@@ -15,7 +15,7 @@ from typing import Any
 from msgspec import structs
 
 from grail.apps.pool.price_impact import format_loss, is_loss_too_high
-from grail.client.guards.trade_limits import stale
+from grail.client.guards.trade_limits import make_stale_error
 from grail.client.liquidity import guards
 from grail.client.liquidity.arguments import choose_stake, read_amounts, read_part, read_range
 from grail.client.liquidity.limits import Limits, check_not_shrunk, check_terms
@@ -191,7 +191,7 @@ def requote(
             quote, _ = yield from _quote_removal(provider, shown)
     except (InvalidInput, InsufficientFunds, Unsatisfied) as error:
         message = f"not sent: the quote no longer fits {provider.market.name}: {error.args[0]}"
-        raise stale(message, 0, shown.size, "make a new quote") from error
+        raise make_stale_error(message, 0, shown.size, "make a new quote") from error
     limits.check_min_out(provider, quote.terms)
     check_terms(provider, shown, quote.terms, slippage)
     if shown.what == ADD:
@@ -208,7 +208,9 @@ def check_same_part(provider: Provider, request: Request, first: LiquidityTerms)
         if read_part(provider, stake, *request.amounts) == first.size:
             return
     message = "not sent: this wallet's liquidity has changed since the first attempt of this call"
-    raise stale(message, 0, first.size, "repeat the call, to remove from its current liquidity")
+    raise make_stale_error(
+        message, 0, first.size, "repeat the call, to remove from its current liquidity"
+    )
 
 
 def has_part_shrunk(provider: Provider, request: Request, first: LiquidityTerms) -> bool:
@@ -398,7 +400,7 @@ def _find_quoted_stake(provider: Provider, terms: LiquidityTerms) -> Stake:
     stake = choose_stake(provider, terms.position)
     if (stake.id, stake.bounds) != (terms.position, terms.bounds):  # a reorg can reuse an id
         message = f"not sent: position {stake.id} is not the one that was quoted"
-        raise stale(message, 0, terms.size, "make a new quote")
+        raise make_stale_error(message, 0, terms.size, "make a new quote")
     return stake
 
 

@@ -17,7 +17,7 @@ from grail.client.liquidity.terms import (
     LiquidityTerms,
     limit_payments,
 )
-from grail.display import Cell, Renderable, Table, amount
+from grail.display import Cell, Renderable, Table, format_amount
 from grail.display.amounts import Denomination
 from grail.display.frames import frame_of
 from grail.display.key_figures import abbreviate_id
@@ -87,7 +87,7 @@ class _InPool(Renderable):
         return values | {name: getattr(self, name) for name in ("in_range", "price", "price_unit")}
 
     def _format_amounts(self, amounts: dict[str, int]) -> str:
-        return " and ".join(map(amount, map(abs, amounts.values()), self._tokens))
+        return " and ".join(map(format_amount, map(abs, amounts.values()), self._tokens))
 
     def _format_place(self) -> dict[str, str]:
         """Return the rows for the range or the shares."""
@@ -266,7 +266,7 @@ class LiquidityQuote(_InPool):
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         flows = [
-            ("you pay" if units < 0 else "you get", amount(abs(units), token))
+            ("you pay" if units < 0 else "you get", format_amount(abs(units), token))
             for units, token in self._list_flows()
         ]
         price = "pool price", self._format_price()

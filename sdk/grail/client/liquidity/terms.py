@@ -12,7 +12,7 @@ import msgspec
 from grail.errors import GrailError, InvalidInput, WrongArguments
 from grail.protocol.charms.app import App, Contract
 from grail.user_input.basis_points import PER_WHOLE
-from grail.user_input.quantities import is_max_word, whole
+from grail.user_input.quantities import is_max_word, read_integer
 
 ADD = "liquidity added"
 REMOVE = "liquidity removed"
@@ -61,7 +61,9 @@ class Request:
         """What identifies a repeated call. Amounts would not: "50%" is less the second time."""
         prices = self.prices if isinstance(self.prices, tuple | list) else [self.prices]
         values = *self.amounts, *prices, self.position_id
-        return tuple(str(whole(each, "units") if type(each) is int else each) for each in values)
+        return tuple(
+            str(read_integer(each, "units") if type(each) is int else each) for each in values
+        )
 
 
 class LiquidityTerms(msgspec.Struct, frozen=True, kw_only=True):

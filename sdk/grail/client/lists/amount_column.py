@@ -31,8 +31,8 @@ from grail.user_input.number_formats import (
     read_typed_number,
     split_exact_number,
 )
-from grail.user_input.pasted_text import pasted
-from grail.user_input.short_repr import as_given
+from grail.user_input.pasted_text import clean_pasted_text
+from grail.user_input.short_repr import format_input
 from grail.wallet.named_values import extract_token
 
 _EXACT = Context(prec=500)
@@ -181,7 +181,7 @@ class AmountColumn:
             )
 
     def _split_cell(self, cell: object) -> _AmountCell:
-        written = pasted(str(cell))
+        written = clean_pasted_text(str(cell))
         own_text = AmountText.from_plain_text(written)
         text = own_text or replace(self.unit, number=written.removeprefix("+"))
         values = {}
@@ -291,10 +291,10 @@ class AmountColumn:
 
 def _check_scaled_cell(cell: object) -> None:
     """Accept only digits: `12.5` and `5 USD` count whole tokens, and `1.2E+19` has lost digits."""
-    text = pasted(str(cell))
+    text = clean_pasted_text(str(cell))
     if not text.removeprefix("-").isdecimal() or split_exact_number(text, ".") is None:
         raise InvalidInput(
-            f"got {as_given(cell)}, expected digits only, because of scale=",
+            f"got {format_input(cell)}, expected digits only, because of scale=",
             hint="pass the original file, or read it with dtype=str; for whole tokens, drop scale=",
         )
 
@@ -305,5 +305,6 @@ def _is_formatted(cell: object) -> bool:
 
 def _reject_number(text: AmountText, hint: str) -> NoReturn:
     raise InvalidInput(
-        f"got {as_given(text.number)}, expected digits with at most one decimal point", hint=hint
+        f"got {format_input(text.number)}, expected digits with at most one decimal point",
+        hint=hint,
     )

@@ -28,7 +28,7 @@ from grail.contract.datatypes.abi.types import Scalar
 from grail.errors import InvalidInput
 from grail.user_input.number_formats import is_number
 from grail.user_input.quantities import split_amount
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.user_input.tables.table import (
     SAMPLE_ROWS,
     Table,
@@ -289,11 +289,11 @@ class _Chooser:
             )
 
     def _quote(self, index: int) -> str:
-        return as_given(" ".join(self._table.labels[index]), 40)
+        return format_input(" ".join(self._table.labels[index]), 40)
 
     def _make_count_error(self, field: EntryField, candidates: Sequence[int]) -> InvalidInput:
         expected = ", ".join(self._schema.names)
-        actual = as_given(", ".join(map(" ".join, self._table.labels)), 200)
+        actual = format_input(", ".join(map(" ".join, self._table.labels)), 200)
         problem = f"got the columns {actual}, expected {len(self._schema.names)}: {expected}"
         if len(candidates) > 1:
             problem += (

@@ -8,7 +8,7 @@ from typing import Any
 
 from grail.client.lists.cells import get_named_values
 from grail.client.lists.schema import Defaults, Position
-from grail.contract.app_class.utxo_classes import fields_of, maps_of
+from grail.contract.app_class.utxo_classes import get_fields, get_maps
 from grail.contract.datatypes.abi.defined import OptionalType
 from grail.contract.datatypes.composites.packed import is_record
 from grail.contract.datatypes.values import Number
@@ -17,7 +17,7 @@ from grail.contract.reflection.dataclass_defaults import is_missing
 
 def find_map_defaults(app: Any, name: str) -> Defaults:
     """Return the defaults in the keys and values of a map or a set."""
-    declaration = maps_of(app)[name]
+    declaration = get_maps(app)[name]
     defaults = dict(_iter_nested_defaults([*declaration.keys, *declaration.values], ()))
     # A map stores each field of its value as a column of its own.
     record = declaration.form.RECORD if declaration.form else declaration.record
@@ -28,7 +28,7 @@ def find_map_defaults(app: Any, name: str) -> Defaults:
 
 def find_item_defaults(app: Any, item_name: str) -> Defaults:
     """Return the defaults in an item of a list field, such as `tiers_0`."""
-    return dict(_iter_nested_defaults([fields_of(app)[item_name]], ()))
+    return dict(_iter_nested_defaults([get_fields(app)[item_name]], ()))
 
 
 def find_parameter_defaults(plain_app: Any, method: str, name: str) -> Defaults:

@@ -18,7 +18,7 @@ from grail.contract.app_class.secret import Secret
 from grail.contract.datatypes.abi.scalars import TextType
 from grail.contract.datatypes.abi.types import prefix_errors
 from grail.errors import InvalidInput
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.user_input.tables.sources import read_table
 from grail.user_input.tables.table import (
     SAMPLE_ROWS,
@@ -76,7 +76,7 @@ def read_entry_rows(
         entries = _read_objects(schema, table, reader)
     entries.is_text = reader.is_text
     if source.path not in {"", schema.name} and not source.labels:
-        entries.warnings.append(f"the entries are those under {as_given(source.path, 60)}")
+        entries.warnings.append(f"the entries are those under {format_input(source.path, 60)}")
     return entries
 
 
@@ -145,7 +145,8 @@ def _read_series(schema: RowSchema, series: Any, reader: CellReader) -> EntryRow
     entries = _split_items(schema, Table.from_items(pairs))
     if len(index) and series.name is not None and index.name is None and index.dtype.kind == "i":
         entries.warnings.append(
-            f"its keys are the row numbers of the column {as_given(series.name, 40)}. If that is "
+            f"its keys are the row numbers of the column {format_input(series.name, 40)}. "
+            "If that is "
             "intended, name the index: .rename_axis('key'). Otherwise, pass a DataFrame with "
             "both columns"
         )
@@ -222,7 +223,7 @@ def _read_by_order(schema: RowSchema, source: Table) -> EntryRows:
         entry = cells if parts is None or is_title else schema.gather_row(columns, parts)
         entries.rows.append(InputRow(table.locate(row), entry))
     first = table.rows[0]
-    message = f"{table.locate(0)}, {as_given(','.join(first), 60)}, is read as an entry"
+    message = f"{table.locate(0)}, {format_input(','.join(first), 60)}, is read as an entry"
     are_strings = all(isinstance(field.value_type, TextType) for field in columns)
     is_numbered = is_row_numbering(first)
     if (is_numbered and len(first) > 1) or (
@@ -248,7 +249,7 @@ def _read_named_columns(schema: RowSchema, table: Table, reader: CellReader) -> 
     )
     kinds = {field.value_type.kind for field in choice}
     if are_renamed and len(table.labels) > len(kinds):
-        sources = (f"{f.name} from {as_given(name, 40)}" for f, name in entries.headers.items())
+        sources = (f"{f.name} from {format_input(name, 40)}" for f, name in entries.headers.items())
         entries.notes.append(", ".join(sources))
     is_keyed_by_index = has_unnamed_index(table) and next(iter(choice.values())) == 0
     if is_keyed_by_index and not schema.is_set and is_row_numbering(table.read_column(0)):

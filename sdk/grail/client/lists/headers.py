@@ -17,7 +17,7 @@ from grail.client.lists.schema import EntryField, RowSchema
 from grail.contract.datatypes.abi.defined import EnumType
 from grail.contract.datatypes.abi.scalars import BOOL, OWNER, TextType
 from grail.errors import InvalidInput
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.user_input.tables.table import (
     NO_HEADER_HINT,
     SAMPLE_ROWS,
@@ -58,7 +58,7 @@ def check_header_is_no_entry(
     others = [name for name in names if is_doubtful and not re.fullmatch(r"\d\d?", name)]
     if is_in_place or any(_is_value(schema, schema.all_fields, name, reader) for name in others):
         raise InvalidInput(
-            f"the header of {location}, {as_given(', '.join(names), 100)}, looks like an entry",
+            f"the header of {location}, {format_input(', '.join(names), 100)}, looks like an entry",
             hint=NO_HEADER_HINT,
         )
 

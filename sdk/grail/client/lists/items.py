@@ -12,7 +12,7 @@ from grail.client.lists.cells import get_named_values, split_record
 from grail.client.lists.schema import EntryField, RowSchema
 from grail.contract.datatypes.abi.defined import Compound
 from grail.errors import InvalidInput
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.user_input.tables.table import Table, normalize_name
 
 
@@ -33,7 +33,7 @@ def split_item(schema: RowSchema, item: Any) -> Sequence[Any]:
         if is_flat and (cells := split_record(columns, list(item))):
             return schema.gather_row(columns, cells)
     is_secret = any(column.abi.is_secret for column in schema.columns)
-    actual = f"a {type(item).__name__}" if is_secret else as_given(item, 80)
+    actual = f"a {type(item).__name__}" if is_secret else format_input(item, 80)
     raise InvalidInput(f"got {actual}, expected {format_expected_columns(schema)}")
 
 

@@ -10,7 +10,7 @@ from grail.client.lists.column_names import KEY_WORDS, VALUE_WORDS, list_words
 from grail.client.lists.schema import EntryField, RowSchema
 from grail.contract.datatypes.abi.scalars import Integer, TextType
 from grail.errors import InvalidInput
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.user_input.tables.table import Table, normalize_name
 
 _SPLIT = re.compile(r"-?\d{1,3},\d{3}")
@@ -58,7 +58,7 @@ def check_all_are_members(table: Table, choice: Mapping[EntryField, int]) -> Non
             for row, text in enumerate(texts):
                 if text in {"no", "false"}:
                     raise InvalidInput(
-                        f"{table.locate(row)}: {as_given(name, 40)} is {text}, but a set adds "
+                        f"{table.locate(row)}: {format_input(name, 40)} is {text}, but a set adds "
                         "every row",
                         hint="keep only the rows of members, and delete that column",
                     )
@@ -93,7 +93,7 @@ def check_keys_are_no_row_labels(schema: RowSchema, table: Table, reader: CellRe
         cells = [str(row.get(name)) for row in rows.values()]
         if len(set(cells)) == len(cells) and cells != list(map(str, rows)):
             raise InvalidInput(
-                f"the keys could be the row labels, or the column {as_given(name, 40)}",
+                f"the keys could be the row labels, or the column {format_input(name, 40)}",
                 hint='if that column has the keys, save the table with orient="records"; '
                 "otherwise, delete the column",
             ).with_code("ambiguous_column")

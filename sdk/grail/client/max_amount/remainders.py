@@ -8,10 +8,10 @@ from grail.client.guards.leaf_values import collect_numbers, iter_row_leaves
 from grail.contract.datatypes.abi.scalars import OWNER
 from grail.contract.datatypes.maps.journal import MapShape
 from grail.contract.execution.plain.stored import Content
-from grail.display import amount
+from grail.display import format_amount
 from grail.display.amounts import Denomination
 from grail.errors import InsufficientFunds
-from grail.runtime.web_wording import advice
+from grail.runtime.web_wording import add_web_wording
 
 
 def describe_entries(app_name: str, shape: MapShape, entries: Content, owner: int) -> Iterator[str]:
@@ -33,14 +33,14 @@ MAX_NAMED = 8
 
 NOT_TAKEN = "that the swap does not take"
 
-_BALANCE_HINT = advice(
+_BALANCE_HINT = add_web_wording(
     "check wallet.balance(): nothing was paid",
     web="get some first, such as by a swap or a deposit: nothing was paid",
 )
 
 RESERVED = "in coins of other unfinished calls"
 
-RESERVED_HINT = advice(
+RESERVED_HINT = add_web_wording(
     "finish those calls with wallet.retry(), or cancel them with wallet.give_up()",
     web="wait for those calls, or retry or cancel them under Pending calls",
 )
@@ -48,7 +48,11 @@ RESERVED_HINT = advice(
 
 def describe_remainder(token: Denomination, units_by_reason: dict[str, int]) -> str:
     """Return a sentence about the units that stay in the wallet, or "" if none stay."""
-    parts = [f"{amount(units, token)} {why}" for why, units in units_by_reason.items() if units > 0]
+    parts = [
+        f"{format_amount(units, token)} {why}"
+        for why, units in units_by_reason.items()
+        if units > 0
+    ]
     return f'"max" leaves {", and ".join(parts)}.' if parts else ""
 
 

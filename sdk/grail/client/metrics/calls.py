@@ -17,7 +17,7 @@ from grail.contract.datatypes.abi.types import prefix_errors
 from grail.contract.execution.price import SignedPrice
 from grail.errors import InvalidInput, WrongArguments
 from grail.user_input.amount_text import AmountText
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.wallet.amount_formatter import SHARES
 from grail.wallet.amount_reader import parse_amount
 
@@ -78,7 +78,7 @@ def _read_price(source: MetricSource, pair: Pair, value: object) -> int:
     if isinstance(value, str) and "per" in value.split():
         return source.reader.amounts.read_price(value, None, list(map(feed.get_token, pair)))
     raise InvalidInput(
-        f"got {as_given(value)}, expected a price",
+        f"got {format_input(value)}, expected a price",
         hint=f'write "NUMBER {feed.format_pair(pair)}", or pass the result of oracle.sign',
     )
 

@@ -14,11 +14,11 @@ from grail.client.metrics.tables import MAX_OWN_COINS, group_by_coin, rank_by_ma
 from grail.client.metrics.values import MetricValue
 from grail.display import Cell, Table
 from grail.display.frames import columns_to_frame, list_numeric_columns, plot_columns
-from grail.display.progress import showing
+from grail.display.progress import open_progress_bar
 from grail.errors import InvalidInput
 from grail.markup import NumberText
 from grail.markup.long_tables import MAX_ROWS
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 
 MAX_DEFAULT_PANELS = 6
 
@@ -67,7 +67,7 @@ class MetricHistory(Table):
         for column in columns:
             by_coin.setdefault(self._latest[column].coin, []).append(column)
         values: dict[str, list[MetricValue | None]] = {column: [] for column in columns}
-        with showing("history", len(by_coin), shown=True) as begin:
+        with open_progress_bar("history", len(by_coin), shown=True) as begin:
             for coin, group in by_coin.items():
                 begin(coin or "the app")
                 for column in group:
@@ -209,7 +209,7 @@ def select_keys(columns: Mapping[str, MetricValue], names: Sequence[str]) -> lis
         if not matches:
             known = ", ".join(dict.fromkeys(value.name for value in columns.values()))
             raise InvalidInput(
-                f"got {as_given(name)}, expected one of these metrics: {known or 'none'}",
+                f"got {format_input(name)}, expected one of these metrics: {known or 'none'}",
                 hint="a coin's metrics are in app.metrics(owner), and in app.metrics().positions",
             )
         keys += matches

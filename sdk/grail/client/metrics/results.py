@@ -16,10 +16,10 @@ from grail.client.metrics.specs import Subject
 from grail.client.metrics.values import MetricValue
 from grail.contract.datatypes.abi.scalars import OWNER
 from grail.display import Cell, Table
-from grail.display.frames import columns_to_frame, frame
+from grail.display.frames import columns_to_frame, make_frame
 from grail.errors import GrailError, InvalidInput
 from grail.markup import Html, NumberText, card
-from grail.user_input.quantities import whole
+from grail.user_input.quantities import read_integer
 from grail.wallet.named_values import label_owner
 
 
@@ -95,7 +95,7 @@ class Metrics(Table, Mapping[str, Any]):
 
     def history(self, most: int = 1_000) -> MetricHistory:
         """These metrics at the `most` newest steps: actions, changes of a price, and now."""
-        limit = whole(most, "steps")
+        limit = read_integer(most, "steps")
         if limit < 1:
             raise InvalidInput(f"history: got most={limit:,}, expected 1 or more")
 
@@ -109,7 +109,7 @@ class Metrics(Table, Mapping[str, Any]):
     def to_frame(self) -> Any:
         """A pandas DataFrame with a row for each value, in whole tokens and in percent."""
         rows = [(v.coin, v.name, v.token, v.cell, v.unit, v.problem) for v in self._values.values()]
-        return frame(("coin", "metric", "token", "value", "unit", "problem"), rows)
+        return make_frame(("coin", "metric", "token", "value", "unit", "problem"), rows)
 
     def _format_heading(self) -> str:
         return f"metrics of {self._app_name}" + (f", for {self._wallet}" if self._wallet else "")

@@ -13,7 +13,7 @@ from contextvars import Context
 from grail.apps.orders.rules import make_desk_class
 from grail.client.exchanges.market import get_pair_sales
 from grail.contract.app_class.layout import Layout
-from grail.contract.app_class.utxo_classes import actions_of, get_app_fields
+from grail.contract.app_class.utxo_classes import get_actions, get_app_fields
 from grail.contract.checks.budget import OutOfBudget, limit_work, may_loop_forever
 from grail.contract.execution.plain.outline import describe_without_circuits
 from grail.contract.execution.tracer_checks.stand_ins import preserve_random_state
@@ -59,7 +59,7 @@ def _count_journal_fields(app: type[PooledApp]) -> int:
         suppress(OutOfBudget, GrailError),  # the exchange's own deploy reports its errors
         limit_work(app, TRACE_BUDGET, counts_steps=may_loop_forever(app)),
     ):
-        for action in dict.fromkeys([trade.method.name, *actions_of(app)]):
+        for action in dict.fromkeys([trade.method.name, *get_actions(app)]):
             if (journal := trace_journal(app, action)) is not None:
                 count = max(count, len(journal.fields))
     return count

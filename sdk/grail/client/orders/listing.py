@@ -13,9 +13,9 @@ from grail.calls.user_warnings import warn
 from grail.client.orders.limits import quote_whole_order
 from grail.client.orders.reader import DeskReader
 from grail.client.orders.views import OrderList, OrderStatus, PlacedOrder
-from grail.display import amount
+from grail.display import format_amount
 from grail.errors import InvalidInput
-from grail.user_input.quantities import whole
+from grail.user_input.quantities import read_integer
 from grail.wallet.named_values import label_owner
 
 MAX_NAMED_ORDERS = 3
@@ -48,7 +48,7 @@ class DeskOrders:
 
     def list_history(self, owner: Any, limit: int | None) -> OrderList:
         """See `OrderDesk.history`."""
-        if limit is not None and (limit := whole(limit, "orders")) < 0:
+        if limit is not None and (limit := read_integer(limit, "orders")) < 0:
             raise InvalidInput(f"limit: got {limit:,}, expected 0 or more")
         return OrderList("orders", reversed([*islice(self.iter_all(owner), limit)]))
 
@@ -77,7 +77,8 @@ class DeskOrders:
             if not (orders := [*reader.iter_open(None)]):
                 continue
             names = [
-                f"{label_owner(order.owner)} sells {amount(order.amount_in, order.direction.sold)}"
+                f"{label_owner(order.owner)} sells "
+                f"{format_amount(order.amount_in, order.direction.sold)}"
                 for order in orders[:MAX_NAMED_ORDERS]
             ]
             if len(orders) > len(names):

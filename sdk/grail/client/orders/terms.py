@@ -14,14 +14,14 @@ from grail.bitcoin.addresses import MAX_RECOVERY
 from grail.client.arguments.call_options import read_slippage
 from grail.client.orders.views import Direction
 from grail.contract.app_class.utxo_classes import SATS
-from grail.display import Renderable, amount
+from grail.display import Renderable, format_amount
 from grail.draft.app_call import MAX_AMOUNT
 from grail.draft.escrow import DEFAULT_RECOVERY_DELAY, SERVICE_MARGIN, check_delay
 from grail.errors import GrailError, InvalidInput, LimitMissed, Refused, WrongArguments
 from grail.payments.prepared_call import PreparedCall
 from grail.protocol.charms.app import App
-from grail.user_input.quantities import MAX, is_max_word, limit, split_amount
-from grail.user_input.short_repr import as_given
+from grail.user_input.quantities import MAX, is_max_word, read_optional_limit, split_amount
+from grail.user_input.short_repr import format_input
 from grail.wallet.amount_reader import find_price_token, parse_exchange_rate, read_units
 from grail.wallet.names import Labels
 from grail.wire import read
@@ -105,8 +105,8 @@ class OrderRequest:
             None if min_out is None else read_units(labels, min_out, bought),
             read_slippage(options.get("slippage")),
             DEFAULT_TIP if tip is None else read_units(labels, tip, None),
-            limit(options.get("blocks"), "blocks"),
-            limit(options.get("delay"), "blocks"),
+            read_optional_limit(options.get("blocks"), "blocks"),
+            read_optional_limit(options.get("delay"), "blocks"),
             None if price is None else parse_exchange_rate(labels, price, sold, bought),
             price is not None and find_price_token(labels, price, pair) == pair[0],
             is_max,
@@ -204,13 +204,15 @@ class OrderTerms(Renderable):
         """Apply the further arguments of `place`. Raises `InvalidInput` for all but `delay`."""
         if holding is not None or fields:
             raise WrongArguments(
-                f"got {', '.join(fields) or as_given(holding, 40)}, "
+                f"got {', '.join(fields) or format_input(holding, 40)}, "
                 "but the order already includes its terms",
                 hint="pass the amount and the limit to desk.sell(...)",
             )
         if delay is None:
             return self
-        return replace(self, request=replace(self.request, delay=limit(delay, "blocks")))
+        return replace(
+            self, request=replace(self.request, delay=read_optional_limit(delay, "blocks"))
+        )
 
     def check_price(self) -> None:
         """Raise `Refused` (PriceUnfair) or `InvalidInput` for a mistaken price or limit."""
@@ -250,8 +252,10 @@ class OrderTerms(Renderable):
         bought = self.direction.bought
         error = Refused(
             "PriceUnfair",
-            f"not sent: this order was prepared before, with a minimum of {amount(least, bought)}. "
-            f"A new one would ask for {amount(self.least, bought)}, and somebody who trades first "
+            "not sent: this order was prepared before, "
+            f"with a minimum of {format_amount(least, bought)}. "
+            f"A new one would ask for {format_amount(self.least, bought)}, "
+            "and somebody who trades first "
             "may keep the difference",
             got=str(least),
             expected=str(self.least),
@@ -287,12 +291,12 @@ class OrderTerms(Renderable):
         request, direction = self.request, self.direction
         units, least = request.amount_in, self.least
         if units:
-            rows = [("sells", amount(units, direction.sold))]
+            rows = [("sells", format_amount(units, direction.sold))]
         else:
             rows = [("sells", f"all {direction.sold.name} of the wallet that places it")]
             least = request.min_out or 0
         if least:
-            rows.append(("minimum out", amount(least, direction.bought)))
+            rows.append(("minimum out", format_amount(least, direction.bought)))
         if rate := Fraction(least, units) if units else request.rate:
             price = direction.format_price(
                 rate.denominator, rate.numerator, is_inverted=request.is_price_inverted
@@ -303,5 +307,5 @@ class OrderTerms(Renderable):
         return (
             *rows,
             ("order expires", f"with block {self.expires:,}"),
-            ("tip", amount(request.tip)),
+            ("tip", format_amount(request.tip)),
         )

@@ -10,9 +10,9 @@ from decimal import ROUND_CEILING, ROUND_FLOOR, Context
 from fractions import Fraction
 from typing import Any, Literal, NamedTuple
 
-from grail.display import Cell, Id, Listed, Renderable, amount
+from grail.display import Cell, Id, Listed, Renderable, format_amount
 from grail.display.amounts import Denomination, Denominations, PriceScale, to_whole_tokens
-from grail.display.frames import frame
+from grail.display.frames import make_frame
 from grail.display.key_figures import format_decimal_figure
 from grail.draft.escrow import SERVICE_MARGIN
 from grail.errors import InvalidInput
@@ -179,7 +179,7 @@ class PlacedOrder(Renderable):
     def format_state(self) -> str:
         """Describe the state in a few words, such as `filled for 5 USD`."""
         if self.state == "filled":
-            return f"filled for {amount(self.amount_out, self.direction.bought)}"
+            return f"filled for {format_amount(self.amount_out, self.direction.bought)}"
         if self.state != "open":
             return self.state
         if self.take_back_at is None:
@@ -263,12 +263,12 @@ _VALUE_COLUMNS = (
 def _format_cells(order: PlacedOrder) -> dict[str, str]:
     texts = (
         str(label_owner(order.owner)),
-        amount(order.amount_in, order.direction.sold),
-        amount(order.least, order.direction.bought),
+        format_amount(order.amount_in, order.direction.sold),
+        format_amount(order.least, order.direction.bought),
         order.format_price(order.least) or "any",
         order.format_price(order.quote),
         f"block {order.expires:,}",
-        amount(order.tip),
+        format_amount(order.tip),
         order.format_state(),
         order.reason,
     )
@@ -326,7 +326,7 @@ class OrderList(Listed[PlacedOrder]):
         columns = {
             label: [row[index] for row in rows] for index, label in enumerate(_VALUE_COLUMNS)
         }
-        return frame(_FRAME_COLUMNS, texts, columns)
+        return make_frame(_FRAME_COLUMNS, texts, columns)
 
 
 class OrderCancellation(Renderable):

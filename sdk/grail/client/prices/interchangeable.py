@@ -16,7 +16,7 @@ from grail.client.prices.declarations import (
     to_field_name,
 )
 from grail.contract.compiled.description import SATS, Description
-from grail.contract.datatypes.declarations.methods import place
+from grail.contract.datatypes.declarations.methods import locate_method
 from grail.errors import InvalidInput
 from grail.wallet.amount_formatter import SHARES, Declarations
 
@@ -101,4 +101,6 @@ def _iter_checks(
                 oracle = to_field_name(key.name)
                 token_name = None if token is None else to_field_name(token.name)
                 if declared and oracle in names and token_name in (None, *names):
-                    yield _PriceCheck(label, place(call.method), declared.pair, oracle, token_name)
+                    yield _PriceCheck(
+                        label, locate_method(call.method), declared.pair, oracle, token_name
+                    )

@@ -9,7 +9,7 @@ from grail.client.prices.records import StandingPrice
 from grail.contract.compiled.description import Description
 from grail.contract.datatypes.abi.composites import PriceType
 from grail.errors import InvalidInput, NotOnThisNetwork
-from grail.runtime.web_wording import advice
+from grail.runtime.web_wording import add_web_wording
 from grail.storage.store import WALLETS, Store
 from grail.wallet.account import Account
 from grail.wallet.oracle_cache import OracleCache
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 KEY_PURPOSE = "price oracle"
 """Stands for a class's name in `Account.message_secret`. No class has a space in its name."""
 
-_SIGNED_PRICE_HINT = advice(
+_SIGNED_PRICE_HINT = add_web_wording(
     "use a grail.Oracle, and pass oracle.sign(app, price) to each call",
     web="paste a price that the oracle has signed into each call",
 )

@@ -10,10 +10,10 @@ from grail.client.results.app_history import History
 from grail.client.results.record_frames import build_field_columns
 from grail.contract.compiled.description import Description
 from grail.display import Listed
-from grail.display.frames import frame, rows_to_columns
+from grail.display.frames import make_frame, rows_to_columns
 from grail.errors import InvalidInput, WrongArguments
-from grail.user_input.quantities import whole
-from grail.user_input.short_repr import as_given
+from grail.user_input.quantities import read_integer
+from grail.user_input.short_repr import format_input
 
 _HEAD = ("height", "event")
 
@@ -41,7 +41,7 @@ class EventList(Listed[Event]):
         value, in units. A value with one of these three names has a column such as `Paid.name`.
         """
         columns = rows_to_columns([_flatten_event(event) for event in self])
-        return frame(_HEAD, self._rows(), columns | build_field_columns(columns))
+        return make_frame(_HEAD, self._rows(), columns | build_field_columns(columns))
 
 
 def _flatten_event(event: Event) -> dict[str, Any]:
@@ -74,10 +74,10 @@ def make_events_method(
         """
         if not isinstance(name, str | None):
             raise WrongArguments(
-                f"got {as_given(name, 60)}, expected the name of an event",
+                f"got {format_input(name, 60)}, expected the name of an event",
                 hint='write app.events("Paid"), or app.events(limit=5) for the latest five',
             )
-        if limit is not None and (limit := whole(limit, "events")) < 1:
+        if limit is not None and (limit := read_integer(limit, "events")) < 1:
             raise InvalidInput(
                 f"limit: got {limit}, expected at least 1", hint="omit limit to get all events"
             )

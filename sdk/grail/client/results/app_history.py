@@ -11,20 +11,20 @@ from typing import Any, NamedTuple, Protocol, cast
 
 from grail.client.app_coins import (
     CoinView,
-    beside,
     diff_main_utxo,
-    flow_rows,
     format_field_value,
     format_flows,
     format_units_note,
     get_displayed_fields,
     list_displayed_tokens,
+    make_flow_rows,
+    merge_with_app_fields,
 )
-from grail.client.maps.views import Event, Published, has_result_decimals, plain
+from grail.client.maps.views import Event, Published, convert_for_json, has_result_decimals
 from grail.client.results.history_card import HistoryRow, render_history
 from grail.client.results.record_frames import build_field_columns
 from grail.contract.app_class.call import DEPLOY
-from grail.display import Cell, Renderable, Table, text_of
+from grail.display import Cell, Renderable, Table, format_cell_text
 from grail.display.amounts import NO_DECIMALS, UNITS_NOTE, format_held, get_denominations
 from grail.display.frames import (
     Columns,
@@ -38,7 +38,7 @@ from grail.markup import Html, card
 from grail.markup.long_tables import select_ends
 from grail.protocol.charms.app import Contract
 from grail.types import BlockHash, OutPoint, Txid
-from grail.user_input.quantities import limit, whole
+from grail.user_input.quantities import read_integer, read_optional_limit
 from grail.wallet.ledger import Ledger
 from grail.wallet.named_values import Gets, label_owner
 
@@ -77,9 +77,11 @@ class AppEvent(Published, Renderable):
         """Plain values, including each field of the main UTXO and each token that it held."""
         summary = {"height": self.height, "action": self.action, **self._transaction_as_dict()}
         holdings = {f"holds {token}": units for token, units in self.state.holds.items()}
-        fields = {name: plain(value) for name, value in self.state.fields.items()}
-        return beside(
-            {**summary, "sender": plain(self.sender), **self._journal_as_dict()}, fields, holdings
+        fields = {name: convert_for_json(value) for name, value in self.state.fields.items()}
+        return merge_with_app_fields(
+            {**summary, "sender": convert_for_json(self.sender), **self._journal_as_dict()},
+            fields,
+            holdings,
         )
 
     def _transaction_as_dict(self) -> dict[str, Any]:
@@ -108,8 +110,8 @@ class AppEvent(Published, Renderable):
         for token in list_displayed_tokens([self.state]):
             values[f"holds {token.name}"] = format_held(self.state.holds[token.name], token)
         return [
-            *((name, escaped(text_of(value))) for name, value in values.items()),
-            *flow_rows(self.gets),
+            *((name, escaped(format_cell_text(value))) for name, value in values.items()),
+            *make_flow_rows(self.gets),
             *self._format_journal_rows(),
         ]
 
@@ -366,7 +368,9 @@ def flatten_events(events: Sequence[Event]) -> dict[str, Any]:
     for event in events:
         counts[event.name] += 1
         label = event.name if counts[event.name] == 1 else f"{event.name}[{counts[event.name]}]"
-        cells |= {f"{label}.{name}": plain(value) for name, value in event.values.items()}
+        cells |= {
+            f"{label}.{name}": convert_for_json(value) for name, value in event.values.items()
+        }
     return cells
 
 
@@ -412,7 +416,7 @@ class Bookmark(NamedTuple):
 
 def read_history_limits(max_rows: object, confirmations: object) -> tuple[int | None, int]:
     """Check a history's row limit and its number of confirmations. Raises `InvalidInput`."""
-    counts = limit(max_rows, "actions"), whole(confirmations, "blocks")
+    counts = read_optional_limit(max_rows, "actions"), read_integer(confirmations, "blocks")
     for name, count in zip(("most", "confirmations"), counts, strict=True):
         if count is not None and count < 0:
             raise InvalidInput(f"history: got {name}={count:,}, expected 0 or more")
@@ -422,7 +426,7 @@ def read_history_limits(max_rows: object, confirmations: object) -> tuple[int | 
 def read_since_argument(since: object, contract: Contract, kind: type = Bookmark) -> Any:
     """Return a history's bookmark, or else a height: -1 for None. Raises `InvalidInput`."""
     if since is None or isinstance(since, Number):
-        return -1 if since is None else whole(since, "blocks")
+        return -1 if since is None else read_integer(since, "blocks")
     bookmark = since._bookmark if isinstance(since, History) else None  # noqa: SLF001 -- a class of this module
     if bookmark is None or bookmark.contract != contract:
         actual = "another app's history" if bookmark else f"a {type(since).__name__}"

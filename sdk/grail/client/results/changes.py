@@ -12,8 +12,8 @@ from grail.client.app_coins import (
     Positions,
     format_field_value,
     get_displayed_fields,
+    get_kind_and_serial,
     iter_changed_items,
-    serial_of,
 )
 from grail.client.maps.views import FieldChanges
 from grail.draft.app_call import Called, Planned
@@ -57,10 +57,10 @@ class CoinChanges:
 
     def format_fields(self) -> FieldChanges:
         """Describe the changes to the app's own fields, and to the coins that existed before."""
-        remaining = {serial_of(coin): coin for coin in self.after}
+        remaining = {get_kind_and_serial(coin): coin for coin in self.after}
         rows = []
         for before in self.before:
-            kind, serial = serial_of(before)
+            kind, serial = get_kind_and_serial(before)
             after = remaining.get((kind, serial))
             if after is None:
                 rows.append((f"{before.what} {serial}", "is closed"))
@@ -78,9 +78,9 @@ class CoinChanges:
     @property
     def closed_coins(self) -> Positions:
         """The guarded coins that the action closes."""
-        remaining_serials = {*map(serial_of, self.after)}
+        remaining_serials = {*map(get_kind_and_serial, self.after)}
         return Positions(
-            coin for coin in self.before[1:] if serial_of(coin) not in remaining_serials
+            coin for coin in self.before[1:] if get_kind_and_serial(coin) not in remaining_serials
         )
 
 

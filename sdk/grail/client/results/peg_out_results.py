@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import asdict, dataclass, field
 from typing import Any, Self
 
-from grail.display import Cell, Id, Renderable, amount
+from grail.display import Cell, Id, Renderable, format_amount
 from grail.draft.assembled import Assembled
 from grail.payments.receipt import Receipt, Receipts
 
@@ -38,10 +38,10 @@ class PegOutPreview(Renderable):
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         return [
-            ("burns", amount(self.units, "zkBTC")),
-            ("pays out", amount(self.sats)),
+            ("burns", format_amount(self.units, "zkBTC")),
+            ("pays out", format_amount(self.sats)),
             ("transactions", f"{self.transactions:,}"),
-            ("fee", amount(self.fee)),
+            ("fee", format_amount(self.fee)),
         ]
 
 
@@ -78,7 +78,7 @@ class PegOutReceipt(Receipt):
     def summary(self) -> str:
         """The amount, and the number of transactions."""
         count = f"{len(self.parts):,} transactions"
-        return f"{amount(self.units, 'zkBTC')} in {count}" if self.units else count
+        return f"{format_amount(self.units, 'zkBTC')} in {count}" if self.units else count
 
     def as_dict(self) -> dict[str, Any]:
         """Return plain values, ready for JSON."""

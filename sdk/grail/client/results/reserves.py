@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from grail.display import Cell, Table, amount
+from grail.display import Cell, Table, format_amount
 from grail.wallet.coins import Coin
 
 
@@ -43,9 +43,10 @@ class Reserves(Table):
 
     def _title(self) -> str:
         shortfall = self.supply - self.vault
-        missing = f": {amount(shortfall)} are missing" if shortfall > 0 else ""
+        missing = f": {format_amount(shortfall)} are missing" if shortfall > 0 else ""
         return (
-            f"{amount(self.supply, 'zkBTC')} in circulation, backed by {amount(self.vault)} "
+            f"{format_amount(self.supply, 'zkBTC')} in circulation, "
+            f"backed by {format_amount(self.vault)} "
             f"in the vault{missing}"
         )
 

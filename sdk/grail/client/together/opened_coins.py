@@ -14,7 +14,7 @@ from typing import NamedTuple
 from grail.client.app_coins import CoinView, Positions
 from grail.client.arguments.app_arguments import CoinHandle
 from grail.client.arguments.list_arguments import expand_signed_groups
-from grail.client.guards.trade_limits import Quoted, stale
+from grail.client.guards.trade_limits import Quoted, make_stale_error
 from grail.client.together.linked import Linked, Source, get_formula
 from grail.contract.compiled.description import Description, Method
 from grail.contract.datatypes.abi.composites import ForeignCoinType, GuardedCoinsType
@@ -146,7 +146,7 @@ def read_serial(source: Source, opened: Sequence[CoinId]) -> int:
         if origin == source:
             return coin.serial
     message = f"step {source.step + 1} no longer opens the coin that a later step takes"
-    raise stale(message, "no coin", "a new coin", "run the same block again")
+    raise make_stale_error(message, "no coin", "a new coin", "run the same block again")
 
 
 def follow_coins(

@@ -15,7 +15,7 @@ from grail.client.guards.chained_trades import BlockTrade, is_step_limited
 from grail.client.guards.total_limits import MinimumOutput, TotalLimits
 from grail.client.together.checks import check_path_fits_one_swap, reject_options_of_the_whole
 from grail.client.together.linked import Linked, Source, get_formula
-from grail.client.together.receipts import BY_APP, flow_told
+from grail.client.together.receipts import BY_APP, format_flow
 from grail.contract.compiled.description import Description
 from grail.contract.datatypes.abi.scalars import TOKEN
 from grail.display import Cell, Renderable
@@ -45,7 +45,7 @@ class SwapPreview(Renderable):
         return "Preview: swap, as a part of a transaction"
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
-        return [(step.app, flow_told(step.gets, BY_APP)) for step in self.steps]
+        return [(step.app, format_flow(step.gets, BY_APP)) for step in self.steps]
 
 
 class _QuotedPayment(int):

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from grail.display import Cell, Id, Renderable, Table, frame
-from grail.payments.receipt import txid_of
+from grail.display import Cell, Id, Renderable, Table, make_frame
+from grail.payments.receipt import resolve_txid
 from grail.types import BlockHash, Txid
 from grail.wallet.named_values import Gets
 
@@ -63,7 +63,7 @@ class Transactions(Table, list[ListedTransaction]):
         self._subject = subject
 
     def __contains__(self, transaction: Any) -> bool:
-        txid = txid_of(transaction)
+        txid = resolve_txid(transaction)
         return any(tx.txid == txid for tx in self)
 
     def as_dict(self) -> dict[str, Any]:
@@ -79,7 +79,9 @@ class Transactions(Table, list[ListedTransaction]):
             for token in tokens
         }
         entries = (tx.as_dict() for tx in self)
-        return frame(_COLUMNS, [[entry[name] for name in _COLUMNS] for entry in entries], columns)
+        return make_frame(
+            _COLUMNS, [[entry[name] for name in _COLUMNS] for entry in entries], columns
+        )
 
     def _title(self) -> str:
         return self._subject if self else f"{self._subject}: no transactions"

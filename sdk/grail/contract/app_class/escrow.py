@@ -21,9 +21,9 @@ from __future__ import annotations
 import typing
 from typing import NoReturn
 
-from grail.contract.app_class.utxo_classes import Held, MainUtxo, classes_in, fields_of
+from grail.contract.app_class.utxo_classes import Held, MainUtxo, get_fields, list_nested_classes
 from grail.contract.datatypes.values import U64, Condition, Number, Owner, as_number
-from grail.contract.language.running import current_traced_call, misused
+from grail.contract.language.running import current_traced_call, raise_misuse
 from grail.errors import InvalidInput
 from grail.protocol.charms.public_inputs import MAX_ROWS, MAX_TERMS
 from grail.zk import location
@@ -53,12 +53,12 @@ class Escrow(Held):
         real owner, even if another owner has the same 64 bits.
         """
         if (call := current_traced_call.get(None)) is not None:
-            call.payees.append((owner.field, location.app_line()))
+            call.payees.append((owner.field, location.find_app_line()))
         mark = from_bits(to_bits(owner.field, OWNER_BITS)[:MARK_BITS])
         return typing.cast(bool, Condition(equal(mark, as_number(self.mark).element)))
 
     def __setattr__(self, name: str, value: object) -> NoReturn:
-        misused(
+        raise_misuse(
             f"{type(self).__name__}.{name} is set by the escrow's owner, and cannot be assigned",
             "change what the owner gets instead, with tx.leave(token, amount, order)",
         )
@@ -71,7 +71,7 @@ def escrow_class(app: type[MainUtxo]) -> type[Escrow] | None:
     escrow of one class could pass for an escrow of another class. Raises `InvalidInput` for a
     second class, and for unsupported fields.
     """
-    classes = classes_in(app, Escrow)
+    classes = list_nested_classes(app, Escrow)
     if len(classes) > 1:
         raise InvalidInput(
             f"{app.__name__} has {' and '.join(escrow.__name__ for escrow in classes)}, "
@@ -79,7 +79,7 @@ def escrow_class(app: type[MainUtxo]) -> type[Escrow] | None:
             hint="use one class of Escrow, with a field that distinguishes the escrows",
         )
     for escrow in classes:
-        fields = fields_of(escrow)
+        fields = get_fields(escrow)
         non_numeric = [name for name, type_ in fields.items() if type_ is not Number]
         if non_numeric or len(fields) > MAX_TERMS:
             problem = (
@@ -94,7 +94,7 @@ def escrow_class(app: type[MainUtxo]) -> type[Escrow] | None:
     return classes[0] if classes else None
 
 
-def escrows_of(hint: object) -> tuple[type[Escrow], int] | None:
+def get_hinted_escrows(hint: object) -> tuple[type[Escrow], int] | None:
     """Return the class of a parameter's escrows, and the maximum number of escrows.
 
     The number is 1 for the type `Order`, and 32 for `list[Order]`. Returns None for other types.

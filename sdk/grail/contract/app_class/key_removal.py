@@ -13,7 +13,7 @@ from types import CodeType
 from weakref import WeakKeyDictionary
 
 from grail.contract.app_class.layout import Layout
-from grail.contract.app_class.utxo_classes import MainUtxo, collect_app_code, maps_of
+from grail.contract.app_class.utxo_classes import MainUtxo, collect_app_code, get_maps
 from grail.contract.datatypes.declarations.app_code import AppCode
 from grail.contract.datatypes.maps.declared import Declared
 from grail.contract.datatypes.maps.recorder import Recorder
@@ -62,7 +62,7 @@ def resolve_maps(layout: Layout, removing: Collection[str] | None = None) -> dic
         if removing is None:
             _, removing = _trace_results.get(layout.app, ([], ()))
         resolved = {}
-        for name, declaration in maps_of(layout.app).items():
+        for name, declaration in get_maps(layout.app).items():
             resolved[name] = declaration.removing() if name in removing else declaration
         _maps_by_layout[layout] = resolved
     return resolved
@@ -70,7 +70,7 @@ def resolve_maps(layout: Layout, removing: Collection[str] | None = None) -> dic
 
 def list_plain_maps(app: type[MainUtxo]) -> list[str]:
     """Return the maps for which only a trace tells whether they remove keys."""
-    shapes = (declaration.shape for declaration in maps_of(app).values())
+    shapes = (declaration.shape for declaration in get_maps(app).values())
     return [shape.name for shape in shapes if not shape.is_set and not shape.removes]
 
 
@@ -78,7 +78,7 @@ def record_trace(
     app: type[MainUtxo], runs: Sequence[Recorder], undecided: Collection[str] = ()
 ) -> None:
     """Remember the result of a trace. The maps that it has left `undecided` remove keys."""
-    if maps_of(app):
+    if get_maps(app):
         removing = find_maps_needing_removal(runs).union(undecided)
         has_deletes = removing or has_soft_deletes(runs)
         _trace_results[app] = _list_code_objects(app) if has_deletes else [], removing

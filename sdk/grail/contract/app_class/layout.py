@@ -10,24 +10,24 @@ from types import MappingProxyType
 from typing import Any
 
 from grail.contract.app_class.method_cache import MethodCache
-from grail.contract.app_class.parameters import list_value_types, parameters
+from grail.contract.app_class.parameters import iter_parameters, list_value_types
 from grail.contract.app_class.utxo_classes import (
     KEPT,
     PRIVATE_NAMES,
     Guarded,
     Held,
     MainUtxo,
-    actions_of,
-    coins_in,
     collect_app_code,
-    fields_of,
+    get_actions,
     get_app_fields,
+    get_fields,
+    get_maps,
     get_own_tokens,
     get_stored_types,
     get_unused_token_names,
-    maps_of,
+    get_view_methods,
+    list_coin_classes,
     refresh_class_caches,
-    view_methods_of,
 )
 from grail.contract.circuits.action_spec import FieldType, Kind
 from grail.contract.datatypes.composites.packed import (
@@ -40,7 +40,7 @@ from grail.contract.datatypes.declarations.list_parameters import (
     ListType,
 )
 from grail.contract.datatypes.declarations.methods import (
-    names_of,
+    get_parameter_names,
 )
 from grail.contract.datatypes.declarations.type_hints import resolve_type_hints
 from grail.contract.datatypes.list_fields import get_own_annotations
@@ -49,7 +49,7 @@ from grail.contract.datatypes.own_tokens import identity
 from grail.contract.datatypes.signed import parameter as messages
 from grail.contract.datatypes.values import Signed, Token, Wide
 from grail.contract.language.powers import PowerSearch
-from grail.contract.language.running import misused
+from grail.contract.language.running import raise_misuse
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.errors import InvalidInput
 from grail.protocol.charms.fact_list import OWN, FieldRef
@@ -88,7 +88,7 @@ class Layout:
         _check_names(app)
         self.app = app
         self.code = collect_app_code(app)
-        self.classes: list[type[Held]] = [app, *coins_in(app)]
+        self.classes: list[type[Held]] = [app, *list_coin_classes(app)]
         self.kinds = [
             Kind(number, tuple(get_stored_types(coin_class).items()))
             for number, coin_class in enumerate(self.classes)
@@ -108,7 +108,7 @@ class Layout:
         if journal is not None:
             self.add_journal(journal)
         self.tokens = tuple(
-            self.main_kind.token(name) for name, type_ in fields_of(app).items() if type_ is Token
+            self.main_kind.token(name) for name, type_ in get_fields(app).items() if type_ is Token
         )
         # A class in a cloudpickle of 0.9 or earlier has the second name.
         self.asks_any_token = any(
@@ -119,7 +119,9 @@ class Layout:
         self.passes_tokens = is_open and (
             self.has_swaps or identity.calls_other_apps(self.code, has_callees=has_callees)
         )
-        has_coins = any(Token in fields_of(coin_class).values() for coin_class in coins_in(app))
+        has_coins = any(
+            Token in get_fields(coin_class).values() for coin_class in list_coin_classes(app)
+        )
         self.any_token = self.passes_tokens or (is_open and has_coins)
         """Whether any token may pass through the pool, and stay in a coin whose field names it."""
 
@@ -200,19 +202,19 @@ class Layout:
     def _types(self) -> list[Any]:
         methods = (
             self.app.start,
-            *actions_of(self.app).values(),
-            *view_methods_of(self.app).values(),
+            *get_actions(self.app).values(),
+            *get_view_methods(self.app).values(),
         )
         return self._list_types(methods, lambda _: True)
 
     def _list_types(self, methods: Iterable[Any], is_used: Callable[[str], bool]) -> list[Any]:
         """Return the types of these methods' parameters and of the used fields, at any depth."""
-        hints = [hint for method in methods for _, hint in parameters(method, self.app)]
+        hints = [hint for method in methods for _, hint in iter_parameters(method, self.app)]
         composites = [hint for hint in hints if isinstance(hint, ListType | messages.MessageType)]
         hints += [part for hint in composites for part in hint.parts]
-        for fields in (*map(fields_of, self.classes), *map(resolve_type_hints, self.classes)):
+        for fields in (*map(get_fields, self.classes), *map(resolve_type_hints, self.classes)):
             hints += [hint for name, hint in fields.items() if is_used(name)]
-        for name, declared_map in maps_of(self.app).items():
+        for name, declared_map in get_maps(self.app).items():
             if is_used(name):
                 hints += [*declared_map.keys, *declared_map.values, declared_map.form]
         with_arguments = (part for hint in hints for part in (hint, *typing.get_args(hint)))
@@ -226,7 +228,7 @@ class Layout:
     def number(self, held: type[Held]) -> int:
         """Return the number of a class's kind. Raises `InvalidInput` for a class of another app."""
         if held not in self.classes:
-            misused(
+            raise_misuse(
                 f"{held.__name__} is not a coin of {self.app.__name__}",
                 "define the coin's class inside the app's class",
             )
@@ -243,9 +245,12 @@ TAKEN = frozenset(
 
 
 def _check_names(app: type[MainUtxo]) -> None:
-    methods = {**actions_of(app), **view_methods_of(app)}
-    classes = (app, *coins_in(app))
-    names = [*methods, *(name for method in methods.values() for name in names_of(method))]
+    methods = {**get_actions(app), **get_view_methods(app)}
+    classes = (app, *list_coin_classes(app))
+    names = [
+        *methods,
+        *(name for method in methods.values() for name in get_parameter_names(method)),
+    ]
     for coin_class in classes:
         names += [coin_class.__name__, *get_own_annotations(coin_class)]
     for name in names:
@@ -276,7 +281,7 @@ def find_reserved_names(coin_class: type[Held]) -> Iterator[tuple[type, str, Inv
         if owner and not callable(getattr(owner, name)) and name not in get_own_annotations(owner):
             message = f"{owner.__name__}.{name}: this constant would hide a built-in method"
             yield owner, name, InvalidInput(message, hint=hint)
-    methods = (*actions_of(coin_class), *view_methods_of(coin_class))
+    methods = (*get_actions(coin_class), *get_view_methods(coin_class))
     for name in sorted(TAKEN.intersection(methods)):
         message = (
             f"{coin_class.__name__}.{name}: every deployed app already has an attribute {name!r}"

@@ -13,16 +13,16 @@ from grail.contract.app_class.utxo_classes import (
     Guarded,
     Held,
     MainUtxo,
-    actions_of,
-    attributes_of,
-    coins_in,
-    coins_of,
-    fields_of,
     find_app_field_for_coin,
+    get_actions,
+    get_class_attributes,
+    get_fields,
+    get_hinted_coin_classes,
+    get_maps,
+    get_view_methods,
     is_static,
     is_view_method,
-    maps_of,
-    view_methods_of,
+    list_coin_classes,
 )
 from grail.contract.datatypes.abi.types import prefix_errors
 from grail.contract.datatypes.composites.packed import (
@@ -37,10 +37,10 @@ from grail.contract.datatypes.declarations.list_parameters import (
     read_length_range,
 )
 from grail.contract.datatypes.declarations.methods import (
-    names_of,
-    place,
+    get_parameter_names,
+    locate_method,
 )
-from grail.contract.datatypes.declarations.positions import Position, type_of
+from grail.contract.datatypes.declarations.positions import Position, resolve_traced_type
 from grail.contract.datatypes.declarations.type_hints import resolve_type_hints
 from grail.contract.datatypes.field_classes import FIELD_CLASSES, FIELD_TYPES
 from grail.contract.datatypes.list_fields import get_own_annotations
@@ -66,8 +66,8 @@ class ParameterGroup(NamedTuple):
 def find_parameter_groups(
     method: Callable[..., object], app: type[MainUtxo], flat_names: Collection[str]
 ) -> dict[str, ParameterGroup]:
-    """Return a method's groups by name. `flat_names` has the names of its `parameters`."""
-    declared = names_of(method)
+    """Return a method's groups by name. `flat_names` has the names of its parameters."""
+    declared = get_parameter_names(method)
     if all(name in declared for name in flat_names):
         return {}
     names = (name for name in list_parameter_names(method, app) if name not in flat_names)
@@ -106,7 +106,9 @@ def _is_coin_type(hint: object) -> bool:
     return all(isinstance(t, type) and issubclass(t, Held) and not is_app_type(t) for t in types)
 
 
-def parameters(method: Callable[..., object], app: type[MainUtxo]) -> Iterator[tuple[str, Any]]:
+def iter_parameters(
+    method: Callable[..., object], app: type[MainUtxo]
+) -> Iterator[tuple[str, Any]]:
     """Yield the parameters that a caller gives, with their types. `self` and `tx` are left out.
 
     The type of a list of values is a `ListType`, and that of a signed message a `MessageType`.
@@ -121,15 +123,16 @@ def parameters(method: Callable[..., object], app: type[MainUtxo]) -> Iterator[t
         items = type_.name_items(name)
         if duplicates := items.keys() & names:
             raise InvalidInput(
-                f"{place(method)}: {min(duplicates)} is both a parameter and an item of {name}",
+                f"{locate_method(method)}: "
+                f"{min(duplicates)} is both a parameter and an item of {name}",
                 hint="rename one of them",
             )
         yield from items.items()
 
 
 def list_parameter_names(method: Callable[..., object], app: type[MainUtxo]) -> Sequence[str]:
-    """Return the names of a method's `parameters`. Raises `InvalidInput` if it lacks `tx`."""
-    names = names_of(method)
+    """Return the names of a method's parameters. Raises `InvalidInput` if it lacks `tx`."""
+    names = get_parameter_names(method)
     types = get_own_annotations(method)
     is_view = is_view_method(method.__name__, getattr(app, method.__name__, None))
     if is_view and is_static(app, method.__name__):
@@ -137,21 +140,22 @@ def list_parameter_names(method: Callable[..., object], app: type[MainUtxo]) -> 
     implicit_count = 1 if is_view else 2  # `self`, and an action's `tx`
     if len(names) < implicit_count or types.get(names[implicit_count - 1]) in FIELD_TYPES:
         raise InvalidInput(
-            f"{place(method)}: {method.__name__} has no parameter for its transaction",
+            f"{locate_method(method)}: {method.__name__} has no parameter for its transaction",
             hint=f"write def {method.__name__}(self, tx, ...)",
         )
     return names[implicit_count:]
 
 
 def find_private_parameters(method: Callable[..., object], app: type[MainUtxo]) -> list[str]:
-    """Return the names of the `parameters` that are declared `Private`."""
+    """Return the names of the parameters that are declared `Private`."""
     names: list[str] = []
     for name in list_parameter_names(method, app):
         if is_declared_private(method, app, name):
             type_ = resolve_parameter_type(method, app, name)
             if _is_coin_type(type_):
                 raise PrivacyError(
-                    f"{place(method)}: {name} is private, but all coins and escrows are public",
+                    f"{locate_method(method)}: {name} is private, "
+                    "but all coins and escrows are public",
                     hint="remove Private, or keep the hash of a note in a Set",
                 )
             names += type_.name_items(name) if isinstance(type_, ParameterGroup) else [name]
@@ -171,19 +175,19 @@ def _evaluate_annotation(
     types = get_own_annotations(method)
     if name not in types:
         raise InvalidInput(
-            f"{place(method)}: {method.__name__}: {name} has no type",
+            f"{locate_method(method)}: {method.__name__}: {name} has no type",
             hint=f"write {name}: U64, or another type that apps support",
         )
     # evaluate types one by one, since the type of `tx` may be imported for type checkers only
-    label = f"{place(method)}: parameter {name}"
+    label = f"{locate_method(method)}: parameter {name}"
     holder = SimpleNamespace(__name__=label, __annotations__={name: types[name]})
-    namespaces = inspect.unwrap(method).__globals__, attributes_of(app)
+    namespaces = inspect.unwrap(method).__globals__, get_class_attributes(app)
     return resolve_type_hints(holder, *namespaces, include_extras=include_extras)[name]
 
 
 def resolve_parameter_type(method: Callable[..., object], app: type[MainUtxo], name: str) -> Any:
-    """Return the type of one of a method's `parameters`. Raises `InvalidInput`."""
-    label = f"{place(method)}: parameter {name}"
+    """Return the type of one of a method's parameters. Raises `InvalidInput`."""
+    label = f"{locate_method(method)}: parameter {name}"
     evaluate = partial(_evaluate_annotation, method, app, name)
     hint = evaluate()
     if isinstance(hint, typing.TypeVar) and is_declared_private(method, app, name):
@@ -197,10 +201,11 @@ def resolve_parameter_type(method: Callable[..., object], app: type[MainUtxo], n
         raise InvalidInput(f"{label} is a list of coins, which does not support Length")
     if method.__name__ == "start" and not find_app_field_for_coin(app, hint):
         raise InvalidInput(
-            f"{place(method)}: start takes {name}, but a new app has no coins or orders yet",
+            f"{locate_method(method)}: start takes {name}, "
+            "but a new app has no coins or orders yet",
             hint="take them in an action; to create a coin in start, call tx.open",
         )
-    _check_coin_parameter(f"{place(method)}: {method.__name__}: {name}", hint, app)
+    _check_coin_parameter(f"{locate_method(method)}: {method.__name__}: {name}", hint, app)
     return hint
 
 
@@ -220,7 +225,7 @@ def _resolve_value_type(label: str, hint: Any, lengths: Sequence[Length] = ()) -
             check_record_constructors([FIELD_CLASSES[hint]])
     elif hint not in FIELD_CLASSES and hasattr(hint, "given"):  # a price, a secret or a note
         return hint
-    class_ = type_of(hint, Position.PARAMETER, label, FIELD_CLASSES)
+    class_ = resolve_traced_type(hint, Position.PARAMETER, label, FIELD_CLASSES)
     # A description records `int`, `bool` and `str` under these names, which are part of its id.
     return hint if hint in (int, bool, str) else class_
 
@@ -257,13 +262,17 @@ def _check_coin_parameter(label: str, hint: object, app: type[MainUtxo]) -> None
     if find_app_field_for_coin(app, hint):
         return
     for type_ in typing.get_args(hint) or (hint,):
-        if isinstance(type_, type) and issubclass(type_, Guarded) and type_ not in coins_in(app):
+        if (
+            isinstance(type_, type)
+            and issubclass(type_, Guarded)
+            and type_ not in list_coin_classes(app)
+        ):
             raise InvalidInput(
                 f"{label} is a {type_.__name__}, which is not a coin of {app.__name__}",
                 hint="define the coin's class inside the app's class; a single coin of another "
                 "app needs exactly one field that names that app",
             )
-    if typing.get_origin(hint) is list and coins_of(typing.get_args(hint)[0]):
+    if typing.get_origin(hint) is list and get_hinted_coin_classes(typing.get_args(hint)[0]):
         coin = typing.get_args(hint)[0].__name__
         raise InvalidInput(
             f"{label} is a list of {coin}, but a method takes a fixed number of guarded coins",
@@ -273,11 +282,11 @@ def _check_coin_parameter(label: str, hint: object, app: type[MainUtxo]) -> None
 
 def list_value_types(app: type[MainUtxo]) -> list[Any]:
     """Return the types of an app's parameters, of its coins' fields, and of its maps' entries."""
-    methods = (app.start, *actions_of(app).values(), *view_methods_of(app).values())
-    hints = [hint for method in methods for _, hint in parameters(method, app)]
+    methods = (app.start, *get_actions(app).values(), *get_view_methods(app).values())
+    hints = [hint for method in methods for _, hint in iter_parameters(method, app)]
     hints += [part for hint in hints for part in getattr(hint, "parts", ())]
-    for coin_class in (app, *coins_in(app)):
-        hints += fields_of(coin_class).values()
-    for declared_map in maps_of(app).values():
+    for coin_class in (app, *list_coin_classes(app)):
+        hints += get_fields(coin_class).values()
+    for declared_map in get_maps(app).values():
         hints += [*declared_map.keys, *declared_map.values]
     return hints

@@ -16,7 +16,7 @@ from grail.contract.language.copying import SharedByCopies
 from grail.contract.language.running import require_fork
 from grail.crypto.poseidon import poseidon as hashed
 from grail.errors import InvalidInput
-from grail.user_input.quantities import whole
+from grail.user_input.quantities import read_integer
 from grail.zk import location
 from grail.zk.circuit import Field
 from grail.zk.gadgets.bits import equal
@@ -41,11 +41,11 @@ class Secret(Mapping[str, int]):
 
     def __init__(self, number: int, salt: int | None = None) -> None:
         """Raises `InvalidInput` for a number above 64 bits, or for a salt that does not fit."""
-        self.number: U64 = whole(number, "units")
+        self.number: U64 = read_integer(number, "units")
         if not 0 <= number < 1 << 64:
             raise InvalidInput(f"secret: got {number:,}, expected 0 to 2^64 - 1")
         is_random_salt = salt is None
-        self._salt = secrets.randbelow(MODULUS) if salt is None else whole(salt, "")
+        self._salt = secrets.randbelow(MODULUS) if salt is None else read_integer(salt, "")
         # apps store 253 bits; a third of all seals has 254
         while is_random_salt and self.seal >> 253:
             self._salt = secrets.randbelow(MODULUS)
@@ -92,7 +92,7 @@ class ShownSecret(Secret, SharedByCopies):
     @property
     def number(self) -> U64:  # type: ignore[override]
         """The caller's number. Only `opens` proves that it is the sealed number."""
-        vars(self)["_used_at"] = self._used_at or location.app_line()
+        vars(self)["_used_at"] = self._used_at or location.find_app_line()
         return cast(U64, self._number)
 
     def opens(self, seal: Seal | int) -> bool:
@@ -107,7 +107,7 @@ class ShownSecret(Secret, SharedByCopies):
         """Raise `InvalidInput` if the app used the number without comparing it with a seal."""
         if self._used_at and not self._is_opened:
             raise InvalidInput(
-                f"{location.place(*self._used_at)}: the method uses a secret without "
+                f"{location.format_location(*self._used_at)}: the method uses a secret without "
                 "comparing it with a seal",
                 hint='call tx.require(secret.opens(self.seal), "wrong number") on each branch that '
                 "uses the secret",

@@ -9,7 +9,7 @@ from grail.contract.app_class.utxo_classes import get_own_tokens
 from grail.contract.datatypes.declarations.chosen_tokens import Chosen
 from grail.contract.datatypes.own_tokens.fields import make_supply_field_name
 from grail.contract.datatypes.values import where
-from grail.contract.language.running import misused
+from grail.contract.language.running import raise_misuse
 
 NOT_OWN_TOKEN = "the app can mint and burn only its own tokens"  # noqa: S105 -- not a secret
 
@@ -37,12 +37,12 @@ def _split_by_supply_field(tx: Any, token: object, units: Any) -> tuple[Any, dic
         name: getattr(tx.main_utxo, name) for name in get_own_tokens(tx._class_of(tx.main_utxo))
     }
     if not own_tokens:
-        misused(
+        raise_misuse(
             "got token=, but the app has no token other than its shares",
             "omit token=, or declare another token: option: Token = grail.OwnToken()",
         )
     if not tx.in_action:
-        misused(
+        raise_misuse(
             "`start` and `before` can mint and burn only the app's shares",
             "mint the other tokens in an action; use a bool field to allow only one call",
         )

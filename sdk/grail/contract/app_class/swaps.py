@@ -7,8 +7,8 @@ from typing import Any, NamedTuple
 
 from grail.contract.app_class.utxo_classes import SATS
 from grail.contract.datatypes.declarations.app_values import offers_swaps
-from grail.contract.language.public_names import described
-from grail.contract.language.running import misused
+from grail.contract.language.public_names import describe_app_value
+from grail.contract.language.running import raise_misuse
 
 SWAP_LABEL = "tx.swap"
 
@@ -45,13 +45,13 @@ class SwapBounds(NamedTuple):
 def check_swap_arguments(exchange: object, give: object, get: object) -> None:
     """Raise `InvalidInput` unless `tx.swap` has got a `grail.Exchange`, and no sats."""
     if not offers_swaps(getattr(type(exchange), "OF", None)):
-        misused(
-            f"tx.swap: got {described(exchange)}, expected a grail.Exchange",
+        raise_misuse(
+            f"tx.swap: got {describe_app_value(exchange)}, expected a grail.Exchange",
             "declare the field or the parameter as `exchange: grail.Exchange`. For a field of "
             "one class, such as `pair: Pair`, use tx.call",
         )
     if give is SATS or get is SATS:
-        misused("tx.swap: got SATS, expected a token", "trade zkBTC instead")
+        raise_misuse("tx.swap: got SATS, expected a token", "trade zkBTC instead")
 
 
 def is_adapter_class(app: type) -> bool:

@@ -18,8 +18,8 @@ from grail.contract.app_class.other_apps.third_apps import ThirdAppField, list_t
 from grail.contract.app_class.utxo_classes import (
     MainUtxo,
     collect_app_code,
-    fields_of,
     get_app_fields,
+    get_fields,
 )
 from grail.contract.audit.named_values import (
     APP,
@@ -120,9 +120,9 @@ class ChainOfApps(AuditChain):
         """Return the chains of a field's app: one for each order of its tokens."""
         app = get_app_fields(self.app)[field]
         # If this app is itself in a field, its tokens have the names that the outer app gave them.
-        own_names = [name for name, type_ in fields_of(self.app).items() if type_ is Token]
+        own_names = [name for name, type_ in get_fields(self.app).items() if type_ is Token]
         own_tokens = dict(zip([*own_names, *OTHER_TOKENS], self.tokens, strict=False))
-        names = [name for name, type_ in fields_of(app).items() if type_ is Token]
+        names = [name for name, type_ in get_fields(app).items() if type_ is Token]
         shared_tokens = {
             name: token
             for name, token in own_tokens.items()

@@ -18,10 +18,10 @@ from typing import Any, NamedTuple
 
 from grail.contract.app_class.utxo_classes import (
     MainUtxo,
-    actions_of,
     collect_app_code,
-    maps_of,
-    view_methods_of,
+    get_actions,
+    get_maps,
+    get_view_methods,
 )
 from grail.contract.datatypes.declarations.app_code import AppCode
 from grail.contract.execution.debug import printing
@@ -76,12 +76,12 @@ class Rule:
 def find_rules(app: type[MainUtxo]) -> list[Rule]:
     """Return all rules of an app and of the functions that it calls, sorted by file and line."""
     code = collect_app_code(app)
-    maps = maps_of(app)
+    maps = get_maps(app)
     called = {
-        name: code.find_called_functions(name) for name in (*source.APP_HOOKS, *actions_of(app))
+        name: code.find_called_functions(name) for name in (*source.APP_HOOKS, *get_actions(app))
     }
     # an invariant may ask these after any step
-    view_functions = code.find_called_functions(*view_methods_of(app))
+    view_functions = code.find_called_functions(*get_view_methods(app))
     copies: dict[tuple[str, CodeType], list[FunctionType]] = {}  # a decorator makes several
     for function in _find_rule_functions(code):
         own = printing.get_original_code(function.__code__)
@@ -99,7 +99,9 @@ def _find_rule_functions(code: AppCode) -> Iterator[FunctionType]:
     printing.install_print_guards(code)
     printed = printing.find_debug_only_functions(code.named)
     app: Any = code.app
-    called = code.find_called_functions(*source.APP_HOOKS, *actions_of(app), *view_methods_of(app))
+    called = code.find_called_functions(
+        *source.APP_HOOKS, *get_actions(app), *get_view_methods(app)
+    )
     methods = [
         f
         for f, owner in code.named.items()

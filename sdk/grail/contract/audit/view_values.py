@@ -9,7 +9,7 @@ from grail.contract.audit.simulation import AuditChain
 from grail.contract.datatypes.abi.scalars import get_scalar
 from grail.contract.datatypes.composites.packed import Packed
 from grail.contract.datatypes.values import Id, Number, Text
-from grail.contract.language.texts import MAX_LONG_TEXT, text_number
+from grail.contract.language.texts import MAX_LONG_TEXT, encode_text_as_number
 
 
 class TextValue(str):
@@ -23,7 +23,7 @@ class TextValue(str):
         return str(self)
 
     def __int__(self) -> int:
-        return text_number(str(self), MAX_LONG_TEXT)
+        return encode_text_as_number(str(self), MAX_LONG_TEXT)
 
     def __eq__(self, other: object) -> bool:
         return int(self) == other if isinstance(other, int) else super().__eq__(other)

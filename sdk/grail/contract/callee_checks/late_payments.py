@@ -15,10 +15,10 @@ from typing import Any
 
 from grail.contract.app_class.interfaces.signatures import uses_app_values
 from grail.contract.app_class.utxo_classes import (
-    actions_of,
     collect_app_code,
-    fields_of,
+    get_actions,
     get_app_fields,
+    get_fields,
     get_own_tokens,
 )
 from grail.contract.callee_checks.field_values import FieldPath, FieldValues
@@ -55,7 +55,7 @@ def may_get_late_payment(app: Any, values: FieldValues) -> bool:
 
 def _list_app_values(app: Any) -> list[str]:
     """Return the fields that hold an app behind an interface, exchanges included."""
-    return [name for name, type_ in fields_of(app).items() if issubclass(type_, AppId)]
+    return [name for name, type_ in get_fields(app).items() if issubclass(type_, AppId)]
 
 
 def check_late_flows(app: Any, flows: LateFlows, values: FieldValues) -> None:
@@ -191,7 +191,7 @@ def _has_paying_callee(app: Any) -> bool:
         if field in get_own_tokens(app):
             continue
         actions = [
-            name for name in actions_of(callee) if code.has_dynamic_lookup or code.uses(name)
+            name for name in get_actions(callee) if code.has_dynamic_lookup or code.uses(name)
         ]
         if may_pay_owner(callee, actions):
             return True

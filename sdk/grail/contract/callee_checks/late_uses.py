@@ -15,9 +15,9 @@ from functools import partial
 from typing import Any, NamedTuple, cast
 
 from grail.contract.app_class.layout import Layout
-from grail.contract.app_class.parameters import parameters
+from grail.contract.app_class.parameters import iter_parameters
 from grail.contract.app_class.swaps import TRADE_SIGNATURE
-from grail.contract.app_class.utxo_classes import SATS, TokenRef, fields_of, units_of
+from grail.contract.app_class.utxo_classes import SATS, TokenRef, get_coin_units, get_fields
 from grail.contract.callee_checks.field_values import FieldPath
 from grail.contract.compiled import description
 from grail.contract.datatypes.declarations.app_values import AppId
@@ -116,7 +116,7 @@ class _ProbedApps(OpenApps):
         return result
 
     def _add_probes(self) -> None:
-        units = units_of(self._call.main_utxo)
+        units = get_coin_units(self._call.main_utxo)
         for ref in (*self._call._layout.refs, SATS):
             probe = self._circuit.hint(Op.MUL, Field.constant(0), Field.constant(0))
             self.probes[ref].append(probe)
@@ -303,7 +303,7 @@ class _PathAnalysis:
         """Return the path of each field that holds a token or an app, by its register."""
         paths = dict.fromkeys(self._find_own_id(identity.TOKEN), cast(FieldPath, (identity.TOKEN,)))
         for route, run in self._runs.items():
-            for name, type_ in fields_of(run._layout.app).items():
+            for name, type_ in get_fields(run._layout.app).items():
                 if issubclass(type_, Token | AppId):
                     paths |= dict.fromkeys(self._find_field(run, name), (*route, name))
         return paths
@@ -356,7 +356,7 @@ class _PathAnalysis:
 
     def _find_user_inputs(self) -> set[int]:
         """Return the registers of the sender, the arguments, and the fields of coin arguments."""
-        names = [name for name, _ in parameters(self._call.method, self._call._layout.app)]
+        names = [name for name, _ in iter_parameters(self._call.method, self._call._layout.app)]
         registers = set()
         for key, register in zip(
             self._trial.inputs, self._trial.circuit.operations.inputs, strict=True

@@ -19,11 +19,11 @@ from grail.contract.app_class.utxo_classes import (
     Guarded,
     Held,
     MainUtxo,
-    actions_of,
-    attributes_of,
-    classes_in,
     collect_app_code,
-    view_methods_of,
+    get_actions,
+    get_class_attributes,
+    get_view_methods,
+    list_nested_classes,
 )
 from grail.contract.checks import ignored_code, limits
 from grail.contract.datatypes.declarations.methods import given_defaults
@@ -101,18 +101,18 @@ class _MistakeCollector:
         text = str(error)
         error = self._errors.setdefault(text, error)
         if line is not None:
-            error.args = (f"{location.place(*line)}: {text}", *error.args[1:])
+            error.args = (f"{location.format_location(*line)}: {text}", *error.args[1:])
 
     def _check_classes(self) -> None:
         app = self._app
-        for utxo_class in (app, *classes_in(app, Held)):
+        for utxo_class in (app, *list_nested_classes(app, Held)):
             if utxo_class is not app and issubclass(utxo_class, MainUtxo):
                 continue
             errors = [*_find_field_errors(utxo_class), *find_reserved_names(utxo_class)]
             for base, name, error in errors:
                 self._add_error(error, class_lines.find_member_line(base, name))
                 if utxo_class is not app:  # one invalid member makes the whole coin unusable
-                    for attribute, value in attributes_of(app).items():
+                    for attribute, value in get_class_attributes(app).items():
                         if value is utxo_class:
                             self._invalid_members.add(attribute)
                 elif name in get_own_annotations(base):
@@ -139,7 +139,7 @@ class _MistakeCollector:
             return has_valid_syntax and invalid_names.isdisjoint(used_names)
 
         app = self._build_valid_subclass() if invalid_names else self._app
-        names = {*actions_of(app), *view_methods_of(app)}
+        names = {*get_actions(app), *get_view_methods(app)}
         pending = {name for name in names if can_trace(name, "before")}
         if app.start in code.named and can_trace("start"):
             pending.add(DEPLOY)
@@ -180,7 +180,7 @@ def _empty_start(_pool: object, _tx: object) -> None:
 
 
 def _collect_methods(app: type[MainUtxo]) -> dict[str, Callable[..., object]]:
-    methods = {"start": app.start, **actions_of(app), **view_methods_of(app)}
+    methods = {"start": app.start, **get_actions(app), **get_view_methods(app)}
     return {name: method for name, method in methods.items() if callable(method)}
 
 

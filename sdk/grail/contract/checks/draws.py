@@ -13,7 +13,7 @@ from grail.contract.datatypes.bytes32.traced import Bytes32
 from grail.contract.datatypes.declarations.app_values import AppId
 from grail.contract.datatypes.maps.declared import Root, Size
 from grail.contract.datatypes.maps.hashes import Hash
-from grail.contract.language.texts import text_number
+from grail.contract.language.texts import encode_text_as_number
 from grail.errors import InvalidInput
 
 Genes = dict[Hashable, tuple[Any, int]]
@@ -58,13 +58,13 @@ class ValueGenerator:
             if type(literal) is int and 0 < literal < 1 << 62:
                 boundary_values.update((literal - 1, literal, literal + 1))
         self._limits = sorted(boundary_values) or [1]
-        self._encoded_strings = [text_number("")]
+        self._encoded_strings = [encode_text_as_number("")]
         words = {string for string in self.strings if " " not in string}
         if varies_strings:  # a circuit can only test for equality, but Python may see a likeness
             words |= {variant for word in words for variant in (word.swapcase(), f"{word} ")}
         for text in sorted(words):
             with suppress(InvalidInput):
-                self._encoded_strings.append(text_number(text))
+                self._encoded_strings.append(encode_text_as_number(text))
 
     @property
     def literals(self) -> list[object]:

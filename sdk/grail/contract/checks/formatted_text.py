@@ -36,7 +36,7 @@ def check_formatted_text(code: AppCode, observations: Observations) -> None:
         uses = _FunctionUses(function, index, observations).iter_inspecting_nodes()
         if node := min(uses, key=source.get_span, default=None):
             raise InvalidInput(
-                f"{location.place(function.__code__.co_filename, node.lineno)}: "
+                f"{location.format_location(function.__code__.co_filename, node.lineno)}: "
                 f"`{ast.unparse(node):.60}` uses a string that is formatted from a value which is "
                 "unknown when the app is compiled, so only a message or a print can use it",
                 hint="compare the values themselves. A key may be a tuple: PRICES[row, seat]",

@@ -13,11 +13,11 @@ from typing import NamedTuple
 
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.layout import Layout
-from grail.contract.app_class.parameters import parameters
-from grail.contract.app_class.utxo_classes import actions_of
+from grail.contract.app_class.parameters import iter_parameters
+from grail.contract.app_class.utxo_classes import get_actions
 from grail.contract.checks import limits, size_bounds
 from grail.contract.datatypes.declarations.list_parameters import ListType
-from grail.contract.datatypes.declarations.methods import place
+from grail.contract.datatypes.declarations.methods import locate_method
 from grail.contract.datatypes.maps.journal import MapShape
 from grail.contract.datatypes.maps.recorder import build_journal
 from grail.contract.execution import branches
@@ -64,7 +64,7 @@ class LimitForecast:
         self._show_step = show_step
         self._layout = layout
         self._maps = maps
-        self._actions = {DEPLOY: layout.app.start, **actions_of(layout.app)}
+        self._actions = {DEPLOY: layout.app.start, **get_actions(layout.app)}
         self._length_counts = {name: self._count_lengths(name) for name in self._actions}
         self._usages: dict[str, list[Usage]] = {name: [] for name in self._actions}
         self._untraced = {name: list(range(count)) for name, count in self._length_counts.items()}
@@ -97,7 +97,7 @@ class LimitForecast:
         return any(tree is None or limited_names.intersection(_iter_names(tree)) for tree in trees)
 
     def _count_lengths(self, action: str) -> int:
-        hints = [hint for _, hint in parameters(self._actions[action], self._layout.app)]
+        hints = [hint for _, hint in iter_parameters(self._actions[action], self._layout.app)]
         return max((len(hint.lengths) for hint in hints if isinstance(hint, ListType)), default=1)
 
     def _trace_next_length(self, action: str) -> None:
@@ -146,7 +146,7 @@ class LimitForecast:
 
     def _check_calls(self, name: str, calls: Sequence[TracedCall]) -> None:
         """Raise `InvalidInput` if one call of an action writes, pays or opens too much."""
-        runs = [(f"{place(self._actions[name])}: {name}", call.recorder) for call in calls]
+        runs = [(f"{locate_method(self._actions[name])}: {name}", call.recorder) for call in calls]
         build_journal(self._maps, runs, len(self._layout.main_kind.fields))
         limits.check_execution_paths(self._layout.app, self._actions, {name: calls})
 

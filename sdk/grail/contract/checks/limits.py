@@ -12,15 +12,15 @@ from grail.contract.app_class.layout import Layout
 from grail.contract.app_class.utxo_classes import (
     Held,
     MainUtxo,
-    coins_in,
-    defaults_of,
-    fields_of,
+    get_field_defaults,
+    get_fields,
+    get_list_fields,
     get_stored_types,
-    several_of,
+    list_coin_classes,
 )
 from grail.contract.circuits.action_spec import ActionSpec
 from grail.contract.datatypes.bytes32.halves import list_high_field_names
-from grail.contract.datatypes.declarations.methods import place
+from grail.contract.datatypes.declarations.methods import locate_method
 from grail.contract.execution.traced.call import TracedCall
 from grail.contract.execution.traced.other_apps import CompiledClass
 from grail.contract.language.over_limit import OverLimit
@@ -40,7 +40,7 @@ from grail.zk import location
 
 def check_classes(app: type[MainUtxo]) -> None:
     """Raise `InvalidInput` for too many coins or fields, and for a default that does not fit."""
-    coins = coins_in(app)
+    coins = list_coin_classes(app)
     if len(coins) >= MAX_KINDS:
         raise OverLimit(
             f"{app.__name__} has {len(coins)} classes of coins, expected at most {MAX_KINDS - 1}",
@@ -60,7 +60,7 @@ def check_fields(utxo_class: type[Held]) -> None:
 
 def _check_field_count(utxo_class: type[Held]) -> None:
     list_lengths = {
-        name: len(list_field.start) for name, list_field in several_of(utxo_class).items()
+        name: len(list_field.start) for name, list_field in get_list_fields(utxo_class).items()
     }
     longest = max(list_lengths.values(), default=0)
     # a list of millions of items is refused before each item gets a name
@@ -78,7 +78,7 @@ def _check_field_count(utxo_class: type[Held]) -> None:
 
 
 def _check_field_names(utxo_class: type[Held]) -> None:
-    for name, type_ in fields_of(utxo_class).items():
+    for name, type_ in get_fields(utxo_class).items():
         # A long value takes several stored fields, whose longer names must fit too.
         suffixes = list_high_field_names("", getattr(type_, "COUNT", 1))
         max_length = MAX_NAME - max(map(len, suffixes), default=0)
@@ -91,8 +91,8 @@ def _check_field_names(utxo_class: type[Held]) -> None:
 
 
 def _check_field_defaults(utxo_class: type[MainUtxo]) -> None:
-    fields = fields_of(utxo_class)
-    for name, value in defaults_of(utxo_class).items():
+    fields = get_fields(utxo_class)
+    for name, value in get_field_defaults(utxo_class).items():
         try:
             fields[name].assigned(value)
         except (InvalidInput, Unsatisfied) as exc:
@@ -123,7 +123,7 @@ def check_execution_paths(
     for name, calls in runs.items():
         for call in calls:
             if call.answered and (call.tokens.named or call.tokens.gained):
-                raise make_escrow_error(f"{place(actions[name])}: {name}")
+                raise make_escrow_error(f"{locate_method(actions[name])}: {name}")
             for subject, count, limit in (
                 ("payments to others", len(call.paid), MAX_PAYS),
                 ("coins as parameters", call.taken.total() - 1, MAX_PORTS - 1),
@@ -131,7 +131,7 @@ def check_execution_paths(
             ):
                 if count > limit:
                     raise OverLimit(
-                        f"{place(actions[name])}: {name} has {count} {subject}, "
+                        f"{locate_method(actions[name])}: {name} has {count} {subject}, "
                         f"expected at most {limit}",
                         hint="split the work into several calls",
                     )
@@ -166,7 +166,8 @@ def check_read_permissions(
             other = other_apps[field].description
             if not other.compiled.bundle.may_be_read:
                 raise InvalidInput(
-                    f"{place(actions[name])}: {name} reads {field}, but {other.name} does not let "
+                    f"{locate_method(actions[name])}: {name} reads {field}, "
+                    f"but {other.name} does not let "
                     "apps read it. Each read uses one of its few slots in a block, so third "
                     "parties could delay its users",
                     hint=f"if that does no harm, write `apps_may_read = True` in {other.name}",
@@ -179,13 +180,14 @@ def check_action(method: Callable[..., object], spec: ActionSpec) -> None:
     value_count = sum(width(fact, spec) for fact in spec.facts)
     if value_count > MAX_FACTS:
         raise OverLimit(
-            f"{place(method)}: {name} reads and writes {value_count} values, "
+            f"{locate_method(method)}: {name} reads and writes {value_count} values, "
             f"expected at most {MAX_FACTS}",
             hint="take fewer coins in one call, or give the coins fewer fields and tokens",
         )
     if len(spec.name) > MAX_NAME:
         max_length = MAX_NAME - len(spec.name) + len(name)
         raise InvalidInput(
-            f"{place(method)}: {name} has {len(name)} characters, expected at most {max_length}",
+            f"{locate_method(method)}: {name} has {len(name)} characters, "
+            f"expected at most {max_length}",
             hint="choose a shorter name",
         )

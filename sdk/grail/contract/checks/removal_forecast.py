@@ -63,7 +63,7 @@ def forecast_removal(layout: Layout, methods: Mapping[str, str]) -> None:
     undecided = find_undecided_maps()
     key_removal.record_trace(app, runs, undecided)
     if undecided:
-        notebook.note(
+        notebook.show_note(
             f"{app.__name__} is too large to check whether `del` removes keys from "
             f"{', '.join(sorted(undecided))} on a network. In this simulation, it does. "
             "Write Map(removes=True)"

@@ -190,7 +190,7 @@ class SampleCoverage:
         missed_counts = Counter(goal[:2] for goal, bit in self._bits.items() if bit & self.open)
         descriptions = []
         for (label, line), count in missed_counts.items():
-            location_text = f" at {location.place(*line)}" if line[0] else ""
+            location_text = f" at {location.format_location(*line)}" if line[0] else ""
             unit = "paths" if label == _ACCEPTED else "branches there"
             total = total_counts[label, line]
             count_text = f" ({count} of {total} {unit})" if count < total else ""
@@ -211,5 +211,5 @@ def _evaluate_comparison_sides(claim: Claim, outcome: Outcome) -> ComparisonHint
         difference = sides[0]
         subtracted_terms = tuple((wire, -factor) for wire, factor in difference[1:])
         sides = [difference[:1], subtracted_terms]
-    left, right = (location.centered(outcome.value(terms)) for terms in sides)
+    left, right = (location.center_field_element(outcome.value(terms)) for terms in sides)
     return left, right

@@ -16,7 +16,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from grail.contract.app_class.utxo_classes import coins_of
+from grail.contract.app_class.utxo_classes import get_hinted_coin_classes
 from grail.contract.checks.draws import Genes
 from grail.contract.checks.sample_runs import REJECTED, PythonRun, run_as_python
 from grail.contract.checks.samples import Sample, SampledApp, SampleGenerator
@@ -61,7 +61,7 @@ class _Subtraction:
         caller = next(frame for frame in frames if frame.f_globals is not vars(numbers))
         if location.is_language_frame(caller):
             return None
-        is_replaced = self.replacement is not None and location.app_line() == self.line
+        is_replaced = self.replacement is not None and location.find_app_line() == self.line
         return self.replacement if is_replaced else difference
 
 
@@ -211,7 +211,7 @@ class UnderflowSearch:
         match gene:
             case ("@argument", str(name)):
                 hint = self._app.plain.methods[self._method.name].types[name]
-                return not (isinstance(hint, MessageType) or coins_of(hint))
+                return not (isinstance(hint, MessageType) or get_hinted_coin_classes(hint))
             case (parent, *_):
                 return self._is_argument(parent)
         return False

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.layout import Layout
-from grail.contract.app_class.utxo_classes import Held, several_of
+from grail.contract.app_class.utxo_classes import Held, get_list_fields
 from grail.contract.datatypes.list_fields import Cells, get_loaded_lists
 from grail.contract.execution.traced.call import TracedCall
 from grail.contract.execution.tracer_checks.outside import ExternalContainers
@@ -66,7 +66,8 @@ def _check_stored_lists(
             other = others[0] if others else "a list outside the app"
             line = max(alias.assigned_at for _, alias in aliases)
             raise InvalidInput(
-                f"{location.place(*line)}: {field} and {other} are the same list after this call, "
+                f"{location.format_location(*line)}: "
+                f"{field} and {other} are the same list after this call, "
                 f"and {mutating_actions[field]} changes its items, but the chain stores a copy "
                 "in each field",
                 hint="assign a copy: list(...)",
@@ -80,5 +81,5 @@ def _qualify_field_name(coin: Held, field: str) -> str:
 def _iter_list_fields(call: TracedCall) -> Iterator[tuple[str, Cells]]:
     """Yield the list fields that a run leaves on chain."""
     for coin in call.live:
-        for name in several_of(type(coin)):
+        for name in get_list_fields(type(coin)):
             yield _qualify_field_name(coin, name), getattr(coin, name)

@@ -16,7 +16,7 @@ from grail.contract.checks.size_limits import SHOWN_LINES
 from grail.contract.circuits import compact
 from grail.contract.compiled import compression
 from grail.contract.compiled.execution_paths import FailingPath
-from grail.contract.datatypes.declarations.methods import place
+from grail.contract.datatypes.declarations.methods import locate_method
 from grail.contract.datatypes.maps.journal import ARITY
 from grail.contract.execution.branches import TracedPaths
 from grail.errors import TooLarge
@@ -102,7 +102,7 @@ def check_sizes(
     if excess := describe_excess(add_sizes(sizes.values()), is_short=is_short):
         megabytes = Counter({name: size.r1cs_bytes // 10**6 for name, size in sizes.items()})
         costs = [
-            f"{place(actions[name])}: {name} (at least {size:,} MB)"
+            f"{locate_method(actions[name])}: {name} (at least {size:,} MB)"
             for name, size in megabytes.most_common(SHOWN_LINES)
             if size
         ]

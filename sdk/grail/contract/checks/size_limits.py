@@ -101,7 +101,7 @@ class CircuitSizeLimiter:
                 oversized_circuits.append(circuit)
                 raise record_error(TooLarge(excess))
             if len(circuit.statements) == codec.MAX_ITEMS // MIN_CLAIM_ITEMS:
-                source_location = location.place(*location.app_line())
+                source_location = location.format_location(*location.find_app_line())
                 self._warn_too_many_values(
                     f"{source_location} is in a loop of {method} that is very long, or never ends"
                 )
@@ -163,7 +163,7 @@ class CircuitSizeLimiter:
         files = collect_app_code(self._app).files
         counts = Counter[tuple[str, str]]()
         sizes = Counter[tuple[str, str]]()
-        format_location = cache(location.place)
+        format_location = cache(location.format_location)
         loop_lines: set[str] = set()
         for (file, _), loops in self._loops.items():
             for loop in loops:

@@ -12,7 +12,7 @@ from functools import cached_property
 from types import FunctionType
 from typing import Any
 
-from grail.contract.app_class.utxo_classes import fields_of, maps_of
+from grail.contract.app_class.utxo_classes import get_fields, get_maps
 from grail.contract.datatypes.declarations.app_code import AppCode
 from grail.contract.datatypes.declarations.type_hints import resolve_type_hints
 from grail.contract.datatypes.list_fields import get_own_annotations
@@ -140,8 +140,8 @@ class SourceIndex:
                 return function.__globals__.get(name, getattr(builtins, name, UNKNOWN))
             case ast.Attribute(ast.Name("self" | "cls"), name):
                 owner: Any = self._code.named.get(function) or self._code.app
-                fields = (re.split(r"\W", field)[0] for field in fields_of(owner))
-                if name not in {*fields, *maps_of(owner)}:
+                fields = (re.split(r"\W", field)[0] for field in get_fields(owner))
+                if name not in {*fields, *get_maps(owner)}:
                     return inspect.getattr_static(owner, name, UNKNOWN)
             case ast.Attribute(parent, name):
                 return inspect.getattr_static(self.look_up(function, parent), name, UNKNOWN)

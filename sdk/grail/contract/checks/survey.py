@@ -16,7 +16,7 @@ from enum import Enum, auto
 from grail.contract.app_class.call import DEPLOY, STATE
 from grail.contract.app_class.layout import Layout
 from grail.contract.app_class.method_cache import MethodCache
-from grail.contract.app_class.utxo_classes import view_methods_of
+from grail.contract.app_class.utxo_classes import get_view_methods
 from grail.contract.checks import dead_rules, size_bounds
 from grail.contract.checks.budget import OutOfBudget, limit_work
 from grail.contract.checks.limit_forecast import LimitForecast, Usage
@@ -73,7 +73,7 @@ class Survey(LimitForecast):
             self._suspicions.add(Suspicion.LIMIT)
         untraced = [name for name, usages in self._usages.items() if not usages]
         self._layout.length_rank = 0
-        for name in (*untraced, STATE, *view_methods_of(self._layout.app)):
+        for name in (*untraced, STATE, *get_view_methods(self._layout.app)):
             if self._budget_left > 0:
                 try:
                     self._load_or_trace(name, is_brief=True)

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from types import FunctionType
 from typing import Any, cast
 
-from grail.contract.app_class.utxo_classes import fields_of
+from grail.contract.app_class.utxo_classes import get_fields
 from grail.contract.checks.earlier_checks import (
     EarlierChecks,
     get_required_condition,
@@ -208,7 +208,7 @@ class _WrappingCheck(FunctionValues):
 
     def _resolve_constant(self, node: ast.expr) -> object:
         match node:
-            case ast.Attribute(attr=name) if name in fields_of(cast(Any, self._app)):
+            case ast.Attribute(attr=name) if name in get_fields(cast(Any, self._app)):
                 return None  # the class has only the field's default
             case ast.Name(name) if name in self._assignments or name in self._local_types:
                 return None

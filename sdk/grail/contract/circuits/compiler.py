@@ -458,11 +458,11 @@ def manifest_name(app: type, seed: bytes = DEVNET_SETUP) -> str:
     if find_origin(app.__module__) is not Origin.SHIPPED_APP:
         return ""
     app_key = f"{app.__module__}.{app.__qualname__}\0".encode() + seed
-    return f"{hashlib.sha256(compiler_digest() + app_key).hexdigest()}.app"
+    return f"{hashlib.sha256(compute_compiler_digest() + app_key).hexdigest()}.app"
 
 
 @cache
-def compiler_digest() -> bytes:
+def compute_compiler_digest() -> bytes:
     """Return a hash of the compiler and the project's apps, for use in cache keys.
 
     Ask `has_compiler_changed` before storing a result under such a key.
@@ -472,7 +472,7 @@ def compiler_digest() -> bytes:
 
 
 def has_compiler_changed() -> bool:
-    """Return whether this process may run other code than `compiler_digest` stands for.
+    """Return whether this process may run other code than `compute_compiler_digest` stands for.
 
     Even a digest from before an upgrade is wrong afterwards, because modules are imported lazily.
     """

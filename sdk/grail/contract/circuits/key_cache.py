@@ -17,7 +17,12 @@ from pathlib import Path
 
 from grail.contract.circuits import memory
 from grail.errors import InvalidInput, Unavailable
-from grail.storage.private_files import cache_root, check_private, private_folder, write_private
+from grail.storage.private_files import (
+    cache_root,
+    check_private,
+    ensure_private_folder,
+    write_private,
+)
 
 _DIGEST_SIZE = 32
 
@@ -62,7 +67,7 @@ class Cache:
         """Write a file atomically. Does nothing if the folder is not writable."""
         path = self._resolve_path(name)
         with contextlib.suppress(OSError, Unavailable):
-            private_folder(self.folder)
+            ensure_private_folder(self.folder)
             write_private(path, hashlib.sha256(content).digest() + content)
             if self._is_bounded:
                 _bytes_until_prune[self.folder] = (

@@ -31,7 +31,7 @@ from grail.protocol.charms.fact_list import (
 from grail.zk.circuit import Circuit, Field
 from grail.zk.gadgets.bits import Bool
 from grail.zk.gadgets.integers import UInt
-from grail.zk.location import app_line
+from grail.zk.location import find_app_line
 
 AMOUNT_BITS = 64
 """Number of bits of an amount. Sats and units of a token are below 2^64."""
@@ -298,7 +298,7 @@ class Transaction:
         field = value.unchecked if isinstance(value, UInt) else value
         name = (field.field if isinstance(field, Bool) else field).name
         fact = next((f for f in self._spec.facts if name in fact_labels(self._spec, f)), None)
-        file, line = app_line()
+        file, line = find_app_line()
         if fact is None or not reason.strip():
             raise InvalidInput(f"{file}:{line}: free() takes a fact and a reason")
         if fact.number == Name.STATE and fact.args[0] == OUT:

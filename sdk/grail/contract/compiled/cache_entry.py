@@ -9,7 +9,7 @@ from typing import Any
 
 import cbor2
 
-from grail.contract.circuits.compiler import compiler_digest, has_compiler_changed
+from grail.contract.circuits.compiler import compute_compiler_digest, has_compiler_changed
 from grail.contract.circuits.key_cache import Cache
 from grail.errors import GrailError
 
@@ -40,5 +40,5 @@ class CacheEntry:
                 Cache().store(name, cbor2.dumps([name, value], default=encode_other))
 
     def _make_name(self) -> str:
-        digest = hashlib.sha256(compiler_digest() + repr(self._inputs).encode())
+        digest = hashlib.sha256(compute_compiler_digest() + repr(self._inputs).encode())
         return f"{digest.hexdigest()}.{self._suffix}"

@@ -15,9 +15,9 @@ from grail.contract.language.failed_operation import (
     attach_operation,
 )
 from grail.contract.language.formula_text import simplify_formula
-from grail.display.amounts import Denomination, amount_or_no_limit
+from grail.display.amounts import Denomination, format_amount_or_no_limit
 from grail.errors import RefusalKind, Unsatisfied
-from grail.zk.location import centered, unsatisfied
+from grail.zk.location import center_field_element, make_unsatisfied_error
 from grail.zk.r1cs import MODULUS
 from grail.zk.refusal_kinds import classify_rule_message
 
@@ -71,7 +71,7 @@ class Claim:
         secrets or notes.
         """
         if secrets and any(_may_be_secret(name, terms, secrets) for _, name, terms in self.sides):
-            return unsatisfied(message or self.message, self.file, self.line, {})
+            return make_unsatisfied_error(message or self.message, self.file, self.line, {})
         values = {
             simplify_formula(name) or role: evaluate_terms(terms, wires)
             for role, name, terms in self.sides
@@ -84,15 +84,15 @@ class Claim:
             operation = self._evaluate_comparison(wires, holds=holds)
             token = unit(operation.left.name) or unit(self.sides[1][1])
             numbers = operation.left.value, operation.right.value
-            texts = (amount_or_no_limit(n, token) if token else f"{n:,}" for n in numbers)
+            texts = (format_amount_or_no_limit(n, token) if token else f"{n:,}" for n in numbers)
             text += f": {operation.describe(*texts)}"
-            error = unsatisfied(
+            error = make_unsatisfied_error(
                 text, self.file, self.line, {}, kind=classify_rule_message(message or self.message)
             )
             attach_operation(error, operation)
             return error
-        readable = {name: n for name, n in values.items() if abs(centered(n)) < HASHES}
-        error = unsatisfied(text, self.file, self.line, readable)
+        readable = {name: n for name, n in values.items() if abs(center_field_element(n)) < HASHES}
+        error = make_unsatisfied_error(text, self.file, self.line, readable)
         if text == BELOW_ZERO and len(self.sides) == 2:
             left, right = self._evaluate_sides(wires)
             attach_operation(error, FailedOperation(left, MINUS, right))
@@ -100,7 +100,7 @@ class Claim:
 
     def _evaluate_sides(self, wires: Sequence[int]) -> list[NamedOperand]:
         return [
-            NamedOperand(simplify_formula(name), centered(evaluate_terms(terms, wires)))
+            NamedOperand(simplify_formula(name), center_field_element(evaluate_terms(terms, wires)))
             for _, name, terms in self.sides
         ]
 

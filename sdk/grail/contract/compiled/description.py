@@ -44,7 +44,7 @@ from grail.display.amounts import Denomination
 from grail.errors import InvalidInput, RefusalKind, Unsatisfied
 from grail.protocol.charms.fact_list import OWN, AppRef
 from grail.runtime.copying import Immutable
-from grail.zk.location import unsatisfied
+from grail.zk.location import make_unsatisfied_error
 from grail.zk.refusal_kinds import insert_field_name
 
 # Importers find every part of a description here.
@@ -165,7 +165,9 @@ class Method:
             path = self._find_path_by_prefix(decisions)
             if isinstance(path, FailingPath):
                 if last_branch is None:
-                    raise annotate_error(unsatisfied(path.message, path.file, path.line, {}), path)
+                    raise annotate_error(
+                        make_unsatisfied_error(path.message, path.file, path.line, {}), path
+                    )
                 branch_path, claim, wires, holds = last_branch
                 claim = self._mask_operands(claim)
                 error = claim.refusal(wires, path.message, get_unit, holds=holds, secrets=secrets)

@@ -26,7 +26,7 @@ from grail.contract.datatypes.maps.witness import (
 )
 from grail.errors import Unsatisfied, escaped
 from grail.protocol.charms.fact_list import LINKS, AppRef, Fact, FieldRef, Name
-from grail.zk.location import place
+from grail.zk.location import format_location
 
 FactKey = Fact | tuple[Fact, int]
 """Identifies a fact that has one element, or one element of a longer fact."""
@@ -327,7 +327,7 @@ class ExecutionPath:
             if first < constraint < end:
                 call = self.claim_at(first)
                 call_site = (
-                    f"at {place(call.file, call.line)}"
+                    f"at {format_location(call.file, call.line)}"
                     if call.file
                     else f"as {reword(call.message)}"
                 )

@@ -32,7 +32,7 @@ from grail.contract.circuits.compiler import (
     CompiledCircuit,
     Files,
     KnownFiles,
-    compiler_digest,
+    compute_compiler_digest,
     has_compiler_changed,
 )
 from grail.contract.circuits.key_cache import Cache
@@ -108,7 +108,7 @@ class PathFingerprint:
             for claim in path.claims
         ]
         effects = call.changes_supply, sorted(call.taken.items()), call.list_cross_app_facts()
-        hasher = hashlib.sha256(compiler_digest())
+        hasher = hashlib.sha256(compute_compiler_digest())
         hasher.update(
             repr((dependencies, replace(path, reads=frozenset()), sorted(path.reads))).encode()
         )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from grail.contract.language import signs
 from grail.zk import location
-from grail.zk.circuit import circuit_of
+from grail.zk.circuit import find_circuit
 from grail.zk.gadgets import wide
 from grail.zk.gadgets.integers import MAX_BITS, UInt, name_of
 from grail.zk.program import Op
@@ -20,7 +20,7 @@ def constrain_division(a: UInt, b: UInt, bound: int, bits: int) -> tuple[UInt, U
     constraints. If the divisor is 0, no pair satisfies them.
     """
     bits = max(1, min(bits, bound.bit_length(), MAX_BITS - 1 - b.bits))
-    circuit = circuit_of(a.field, b.field)
+    circuit = find_circuit(a.field, b.field)
     if circuit is None:
         return _divide_constants(a.field.value, b.field.value, bits)
     with circuit.statement(DIVISION, dividend=a.field, divisor=b.field):
@@ -37,7 +37,7 @@ def _divide_constants(dividend: int, divisor: int, bits: int) -> tuple[UInt, UIn
     quotient, remainder = divmod(dividend, divisor)
     if quotient >> bits:
         operands = {"dividend": dividend, "divisor": divisor}
-        location.refuse(division_fault(dividend, divisor), operands)
+        location.raise_unsatisfied(division_fault(dividend, divisor), operands)
     return UInt.constant(quotient), UInt.constant(remainder)
 
 

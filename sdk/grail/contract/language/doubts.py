@@ -20,11 +20,11 @@ class Doubt(NamedTuple):
 
     def format_warning(self) -> str:
         """Return the warning's message, with its line and its hint."""
-        return f"{location.place(*self.line)}: {self.what}. Hint: {self.hint}"
+        return f"{location.format_location(*self.line)}: {self.what}. Hint: {self.hint}"
 
     def make_error(self) -> InvalidInput:
         """Return the compile error for this code, once it is known to be wrong."""
-        return InvalidInput(f"{location.place(*self.line)}: {self.what}", hint=self.hint)
+        return InvalidInput(f"{location.format_location(*self.line)}: {self.what}", hint=self.hint)
 
 
 class Flaw(Doubt):

@@ -18,7 +18,7 @@ from itertools import product
 from grail.contract.language.decision_diagrams import FALSE, TRUE, DecisionDiagram, Formula
 from grail.zk.circuit import Circuit, Definition, Field, enforce_zero
 from grail.zk.program import Op
-from grail.zk.r1cs import MODULUS, ONE, Terms, inverse
+from grail.zk.r1cs import MODULUS, ONE, Terms, invert_field_element
 
 IMPOSSIBLE_CASE = "the conditions before this line rule this case out"
 
@@ -109,7 +109,7 @@ class PathCondition:
         if not terms:
             return FALSE if target else TRUE
         # With 1 as the first coefficient, `a == b` and `b == a` are the same test.
-        factor = inverse(terms[min(terms)])
+        factor = invert_field_element(terms[min(terms)])
         target = target * factor % MODULUS
         normalized = _add_multiple(_ZERO_SUM, tuple(terms.items()), factor)
         unknown = self._unknowns.setdefault(normalized, _Unknown())

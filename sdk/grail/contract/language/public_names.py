@@ -8,7 +8,7 @@ from grail.contract.language.texts import SYMBOLIC_MARK
 from grail.runtime.code_origin import (
     is_compiler_class,
 )
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 
 _CLASSES_BY_PUBLIC_NAME = {
     "U64": "Size PlainNumber Unsigned Quotient RoundedUp Member",
@@ -46,7 +46,7 @@ EXPORTED_TYPE_NAMES = frozenset(
 _TYPE_PHRASES = {"U64": "a number", "bool": "a condition", "str": "a text", "list": "a list"}
 
 
-def type_name(kind: type) -> str:
+def get_public_type_name(kind: type) -> str:
     """Return the name under which an app's author knows a class, such as `U64` or `Owner`."""
     if hasattr(kind, "shortened"):  # a class for each size of text
         return "str"
@@ -59,7 +59,7 @@ def type_name(kind: type) -> str:
 
 def is_map(value: object) -> bool:
     """Whether an app's author knows a value as a `Map`. Several classes stand for one."""
-    return type_name(type(value)) == "Map"
+    return get_public_type_name(type(value)) == "Map"
 
 
 def format_python_error(error: Exception) -> str:
@@ -67,24 +67,26 @@ def format_python_error(error: Exception) -> str:
     return _CLASS_NAME_IN_ERROR.sub(lambda match: _PUBLIC_NAMES.get(match[0], match[0]), str(error))
 
 
-def described(value: object) -> str:
+def describe_app_value(value: object) -> str:
     """Describe a value for an error: the type of an app's value, or the constant itself."""
     class_ = type(value)
-    name = type_name(type(value))
+    name = get_public_type_name(type(value))
     if name == "tx":
         return name
     if is_compiler_class(class_) or hasattr(class_, "holds"):
         return _TYPE_PHRASES.get(name, name)
-    return f"{as_given(value, 40).replace(SYMBOLIC_MARK, '')} ({name})"
+    return f"{format_input(value, 40).replace(SYMBOLIC_MARK, '')} ({name})"
 
 
 def mistyped(value: object, expected: str) -> tuple[str, str]:
     """Return the message and the hint for a value that stands where another type belongs."""
-    return f"got {described(value)}, expected {expected}", _suggest_conversion(expected, value)
+    return f"got {describe_app_value(value)}, expected {expected}", _suggest_conversion(
+        expected, value
+    )
 
 
 def _suggest_conversion(expected: str, value: object) -> str:
-    match expected, type_name(type(value)):
+    match expected, get_public_type_name(type(value)):
         case "a number", "bool":
             return "convert it with where(condition, 1, 0)"
         case "a number", "Owner" | "Token":

@@ -19,11 +19,11 @@ from grail.contract.measure.traces import PathTracer
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.contract.pooled_app import PooledApp
 from grail.contract.reflection.source_text import read_line
-from grail.display import Cell, Html, Table, frame, html_table, text_table
-from grail.display.progress import showing
+from grail.display import Cell, Html, Table, make_frame, render_html_table, text_table
+from grail.display.progress import open_progress_bar
 from grail.errors import InvalidInput
 from grail.markup import card
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.zk import location
 
 SHOWN_LINES = 3
@@ -89,7 +89,7 @@ class Costs(Table):
             (name, cost.paths, cost.constraints[1], cost.proof_seconds, cost.vbytes[1])
             for name, cost in self.actions.items()
         ]
-        return frame(("action", "paths", "constraints", "proof_seconds", "vbytes"), rows)
+        return make_frame(("action", "paths", "constraints", "proof_seconds", "vbytes"), rows)
 
     def _title(self) -> str:
         notes = [
@@ -120,7 +120,7 @@ class Costs(Table):
             action_rows: list[tuple[int, str, str]] = []
             for line_cost in cost.lines[:SHOWN_LINES]:
                 if line_cost.file:
-                    position = location.place(line_cost.file, line_cost.line)
+                    position = location.format_location(line_cost.file, line_cost.line)
                     code = shorten(line_cost.code, 60)
                 else:
                     position = ""
@@ -138,7 +138,7 @@ class Costs(Table):
         return f"{super().__str__()}\n\n{text_table(LINE_TABLE_HEADER, self._build_line_rows())}"
 
     def _render_parts(self) -> list[Html]:
-        table = html_table(LINE_TABLE_HEADER, self._build_line_rows())
+        table = render_html_table(LINE_TABLE_HEADER, self._build_line_rows())
         return [*super()._render_parts(), card.section("Most expensive lines", table, is_open=True)]
 
 
@@ -163,7 +163,7 @@ def costs(app: type[PooledApp], *, timed: bool = True, progress: bool = True) ->
     """
     if not (isinstance(app, type) and issubclass(app, PooledApp)):
         raise InvalidInput(
-            f"got {as_given(app, 60)}, expected a class of an app",
+            f"got {format_input(app, 60)}, expected a class of an app",
             hint="pass the class itself: grail.costs(Lending)",
         )
     return measure_costs(app, timed=timed, progress=progress)
@@ -187,7 +187,9 @@ def measure_costs(
     sizer.one_token_output = one_token_output
     sizer.include_children = include_children
     actions = {}
-    with showing(f"costs of {app.__name__}", len(methods), shown=progress and timed) as step:
+    with open_progress_bar(
+        f"costs of {app.__name__}", len(methods), shown=progress and timed
+    ) as step:
         for name, method in methods.items():
             step(name)
             paths = [path for path in method.paths if isinstance(path, ExecutionPath)]

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
-from grail.contract.app_class.escrow import escrows_of
-from grail.contract.app_class.parameters import parameters
-from grail.contract.app_class.utxo_classes import coins_of
+from grail.contract.app_class.escrow import get_hinted_escrows
+from grail.contract.app_class.parameters import iter_parameters
+from grail.contract.app_class.utxo_classes import get_hinted_coin_classes
 from grail.contract.checks.privacy.dataflow import (
     HIDES,
     SHOWS,
@@ -23,7 +23,7 @@ from grail.display import Listed
 from grail.errors import InvalidInput
 from grail.markup import Html, card, tag
 from grail.protocol.charms.fact_list import Name
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.zk import location
 
 _LIMITS = """\
@@ -112,18 +112,18 @@ def _get_app_class(app: object) -> type[PooledApp]:
         app = get_class(app)
     if not (isinstance(app, type) and issubclass(app, PooledApp)):
         raise InvalidInput(
-            f"got {as_given(app, 60)}, expected a class of an app",
+            f"got {format_input(app, 60)}, expected a class of an app",
             hint="pass a class, or an app that was deployed from one: grail.disclosures(Poll)",
         )
     return app
 
 
 def _iter_rows(app: type[PooledApp], calls: Sequence[TracedCall]) -> Iterator[Disclosure]:
-    types = dict(parameters(calls[0].method, app))
+    types = dict(iter_parameters(calls[0].method, app))
     flows = [Dataflow.from_parameters(call, types) for call in calls]
     parts = [(output.label, sources) for flow in flows for output, sources in flow.outputs]
     for fork in iter_forks(flows):
-        label = f"the circuit, by {location.place(*fork.line)}"
+        label = f"the circuit, by {location.format_location(*fork.line)}"
         parts.append((label, fork.sources))
     uses: dict[str, set[tuple[Visibility, str]]] = {name: set() for name in types}
     for label, sources in parts:
@@ -132,7 +132,7 @@ def _iter_rows(app: type[PooledApp], calls: Sequence[TracedCall]) -> Iterator[Di
     for name in find_varying_lists(calls, types):
         uses[name].add((SHOWS, "the circuit, by its length"))
     for name, type_ in types.items():
-        if coins_of(type_) or escrows_of(type_):
+        if get_hinted_coin_classes(type_) or get_hinted_escrows(type_):
             uses[name].add((SHOWS, "the transaction's inputs"))
         for visibility, where in sorted(uses[name]) or [(HIDES, "")]:
             yield Disclosure(calls[0].method_name, name, visibility, where)

@@ -17,7 +17,7 @@ from grail.bitcoin.addresses import MAX_RECOVERY
 from grail.bitcoin.tx import Tx, TxIn
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.other_apps.rules import MAX_COLLECTED
-from grail.contract.app_class.utxo_classes import Held, units_of
+from grail.contract.app_class.utxo_classes import Held, get_coin_units
 from grail.contract.compiled.description import Description
 from grail.contract.execution.traced.call import TracedCall
 from grail.contract.measure.other_apps import iter_used_apps
@@ -28,7 +28,7 @@ from grail.protocol.charms.public_inputs import Inputs, Row
 from grail.protocol.charms.spell import PROOF_SIZE, ContractProof, Spell
 from grail.types import OutPoint, Txid, TxOut, XOnlyKey
 from grail.zk.circuit import Field
-from grail.zk.location import centered
+from grail.zk.location import center_field_element
 
 SIZE_ASSUMPTIONS = (
     "vbytes are an upper bound, if the sender pays from one coin of sats and one\n"
@@ -73,7 +73,7 @@ class TxSizeEstimator:
         self._held_tokens: set[tuple[int, AppRef]] = set()
         for call in calls:
             for coin, ref in product(call.live, self._tokens):
-                units = units_of(coin)[ref].element.terms
+                units = get_coin_units(coin)[ref].element.terms
                 if not units:
                     continue
                 input_units = [amount.terms for _, amount in _iter_input_amounts(call, ref)]
@@ -96,7 +96,9 @@ class TxSizeEstimator:
                 Row(guarded_count + i, len(outs), PLACEHOLDER_SCRIPT, terms, MAX_RECOVERY, key)
             )
             outs.append(
-                self._build_token_charms((ref, n.element) for ref, n in units_of(escrow).items())
+                self._build_token_charms(
+                    (ref, n.element) for ref, n in get_coin_units(escrow).items()
+                )
             )
         payment_indexes = tuple(range(len(outs), len(outs) + len(call.paid)))
         for _, units in call.paid:
@@ -111,7 +113,7 @@ class TxSizeEstimator:
                 outs += [{token: amount} for token, amount in sender_charms.items()]
         # The sender needs a coin of a token unless each term of what he gets is positive.
         token_input_count = sum(
-            any(centered(coefficient) < 0 for coefficient in flow.terms.values())
+            any(center_field_element(coefficient) < 0 for coefficient in flow.terms.values())
             for flow in flows.values()
         )
         outs += [{token: MAX_VALUES["u64"]} for token in dynamic_tokens]
@@ -191,10 +193,10 @@ class TxSizeEstimator:
         """Add to the outputs the tokens that the call chooses, as if all differ. Returns them."""
         tokens: dict[object, App] = {}
         holdings = [
-            *map(units_of, (*call.live, *call.answered)),
+            *map(get_coin_units, (*call.live, *call.answered)),
             *(units for _, units in call.paid),
         ]
-        other_holdings = ((units_of(coin), dict[App, Data]()) for coin in call.ever)
+        other_holdings = ((get_coin_units(coin), dict[App, Data]()) for coin in call.ever)
         for units, out in (*zip(holdings, outs, strict=True), *other_holdings):
             for key, amount in units.others.items():
                 placeholder = Contract(len(tokens).to_bytes(32), b"\1" * 32).token
@@ -208,7 +210,7 @@ class TxSizeEstimator:
         state = [kind, *(_get_max_value(type_, value) for (_, type_), value in fields)]
         holdings = [
             (ref, n.element)
-            for ref, n in units_of(coin).items()
+            for ref, n in get_coin_units(coin).items()
             if (kind, ref) in self._held_tokens
         ]
         return {self._contract.nft: state, **self._build_token_charms(holdings)}
@@ -233,7 +235,10 @@ class TxSizeEstimator:
         coins = [
             coin for coin in call.live if (self._get_coin_kind(coin), ref) in self._held_tokens
         ]
-        holdings = [*map(units_of, (*coins, *call.answered)), *(units for _, units in call.paid)]
+        holdings = [
+            *map(get_coin_units, (*coins, *call.answered)),
+            *(units for _, units in call.paid),
+        ]
         outflows = [units[ref].element for units in holdings if ref in units]
         inflows += [call.gained[ref]] if ref in call.gained else []
         if ref == OWN:

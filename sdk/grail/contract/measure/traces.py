@@ -11,7 +11,7 @@ from typing import Any
 
 from grail.contract.app_class.escrow import Escrow
 from grail.contract.app_class.layout import Layout
-from grail.contract.app_class.utxo_classes import MainUtxo, TokenRef, units_of
+from grail.contract.app_class.utxo_classes import MainUtxo, TokenRef, get_coin_units
 from grail.contract.compiled.claims import OPPOSITE
 from grail.contract.compiled.description import Description
 from grail.contract.datatypes.values import Condition, Number
@@ -87,13 +87,13 @@ class Trace(TracedCall):
     def require(self, condition: bool, message: str = "does not hold") -> None:
         """Add a rule, and note it unless a method of the SDK, such as `tx.mint`, adds it."""
         if self._is_app_code(sys._getframe(1).f_code):  # noqa: SLF001 -- `inspect.stack()` is slow
-            self.required.add(rule := (*location.app_line(), message))
+            self.required.add(rule := (*location.find_app_line(), message))
             self.guards[rule].add(_get_current_guard())
         super().require(condition, message)
 
     def _open_escrows(self, escrow_class: type[Escrow], count: int) -> list[Escrow]:
         escrows = super()._open_escrows(escrow_class, count)
-        self.escrowed = [dict(units_of(escrow)) for escrow in escrows]
+        self.escrowed = [dict(get_coin_units(escrow)) for escrow in escrows]
         return escrows
 
     def _decide_branch(self, condition: Condition) -> bool:

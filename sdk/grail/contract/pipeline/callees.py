@@ -19,11 +19,11 @@ from grail.contract.app_class.layout import Layout
 from grail.contract.app_class.other_apps.rules import check_app_fields
 from grail.contract.app_class.utxo_classes import (
     MainUtxo,
-    actions_of,
     collect_app_code,
+    get_actions,
     get_app_fields,
     get_own_tokens,
-    view_methods_of,
+    get_view_methods,
 )
 from grail.contract.circuits.compiler import CompiledApp
 from grail.contract.circuits.keys.key_file import make_seed_setup
@@ -115,7 +115,7 @@ class CalleeSketches:
         )
         if is_minter or any(code.has_dynamic_lookup or code.reaches_library for code in codes):
             return ()
-        names = *actions_of(app), *view_methods_of(app)
+        names = *get_actions(app), *get_view_methods(app)
         unused = [name for name in names if not any(code.uses(name) for code in codes)]
         is_child = any(app in signatures.find_child_classes(each) for each in callers)
         return unused if is_child else [DEPLOY, *unused]

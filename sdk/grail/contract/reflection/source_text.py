@@ -94,7 +94,7 @@ def unwrap_code(code: CodeType) -> CodeType:
     return code
 
 
-def text_of(code: CodeType, module_globals: dict[str, Any] | None = None) -> str:
+def read_source_text(code: CodeType, module_globals: dict[str, Any] | None = None) -> str:
     """Return the text to which the lines of some code refer; empty if there is none.
 
     This is also for frames, whose code may be a rewritten part of a function. Only `find_source`

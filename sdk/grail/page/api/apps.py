@@ -15,7 +15,7 @@ from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.apps.deployed_list import format_app_name
 from grail.client.chain.exchanges.markets import list_markets
 from grail.client.chain.find_app import find_app
-from grail.client.chain.history_reader import history
+from grail.client.chain.history_reader import read_app_history
 from grail.client.maps.views import MapView, shown_key
 from grail.client.results.app_history import AppEvent
 from grail.client.results.app_table import format_app_id
@@ -277,7 +277,7 @@ async def fetch_recent_steps(
     app: AsyncDeployedApp, limit: int
 ) -> list[tuple[CoinView | None, AppEvent]]:
     """The newest actions of an app, the oldest first, each with the state before it."""
-    events = await history(app, limit + 1)
+    events = await read_app_history(app, limit + 1)
     return [*zip([None, *(event.state for event in events)], events, strict=False)][-limit:]
 
 
@@ -369,7 +369,7 @@ async def get_events(call: ApiCall, query: NewestEvents) -> list[Emitted]:
     """The newest events of an app's last thousand actions. The oldest event comes first."""
     events = [
         Emitted(event.name, event.values, str(step.txid), step.stage, step.height)
-        for step in await history(await open_requested_app(call), MAX_HISTORY_ACTIONS)
+        for step in await read_app_history(await open_requested_app(call), MAX_HISTORY_ACTIONS)
         for event in to_api_events(step)
         if query.name in ("", event.name)
     ]

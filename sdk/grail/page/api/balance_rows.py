@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from grail.display import amount
+from grail.display import format_amount
 from grail.page.public.session import is_visitor
 from grail.payments.balance_change import BalanceChange
 from grail.web.api import ApiCall
@@ -34,7 +34,7 @@ def iter_amount_rows(
 def iter_sats_rows(change: BalanceChange) -> Iterator[Row]:
     """Yield the sats that go into or out of token outputs, and the change of the balance."""
     if sats := change.token_output_sats:
-        yield f"{'into' if sats > 0 else 'out of'} token outputs", amount(abs(sats))
+        yield f"{'into' if sats > 0 else 'out of'} token outputs", format_amount(abs(sats))
     yield "sats balance", format_sats_change(change.sats)
 
 

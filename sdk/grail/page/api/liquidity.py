@@ -38,7 +38,7 @@ from grail.page.api.values import (
     to_json_value,
 )
 from grail.user_input.number_formats import read_typed_number
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.web.api import ApiCall
 from grail.web.error_texts import Reader
 
@@ -162,8 +162,10 @@ def choose_direction(provider: Provider, price_unit: str) -> PriceDirection:
     for direction in directions:
         if price_unit in ("", direction.unit):
             return direction
-    units = " or ".join(as_given(direction.unit) for direction in directions)
-    raise InvalidInput(f"price_unit: got {as_given(price_unit)}, expected {units}", hint="omit it")
+    units = " or ".join(format_input(direction.unit) for direction in directions)
+    raise InvalidInput(
+        f"price_unit: got {format_input(price_unit)}, expected {units}", hint="omit it"
+    )
 
 
 def to_api_fields(fields: dict[str, Any], *names: str) -> dict[str, Any]:

@@ -17,7 +17,7 @@ from grail.client.liquidity.receipts import LiquidityReceipt
 from grail.client.liquidity.steps import run_yielding
 from grail.client.liquidity.terms import ADD, LiquidityTerms, Request
 from grail.client.wallet import AsyncWallet
-from grail.display import amount
+from grail.display import format_amount
 from grail.errors import InvalidInput
 from grail.page.api.balance_rows import make_reader
 from grail.page.api.liquidity import (
@@ -149,7 +149,7 @@ def _read_amounts(app: AsyncDeployedApp, wish: DepositWish) -> tuple[Any, Any]:
         units = parse_amount_field(
             labels, labels.show(token), value, [token], require_units=wish.require_units
         )
-        texts.append(amount(units, labels.denomination(token)))
+        texts.append(format_amount(units, labels.denomination(token)))
     first, second, *_ = *texts, None, None
     return first, second
 

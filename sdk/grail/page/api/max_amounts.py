@@ -14,7 +14,7 @@ from grail.client.wallet import AsyncWallet
 from grail.contract.circuits.work import Allowance, OverBudget, charge_runs_to
 from grail.contract.compiled.description import Method
 from grail.contract.datatypes.abi.scalars import Integer
-from grail.display import amount
+from grail.display import format_amount
 from grail.display.amounts import Denomination
 from grail.errors import GrailError
 from grail.page.api.units import find_declared_assets
@@ -40,7 +40,7 @@ def describe_max(
     text = f"{units:,} units"
     if assets:
         name = "sats" if assets[0] is None else app.labels.show(assets[0])
-        text = amount(units, zkbtc if name == "zkBTC" else app.labels.denominations.of(name))
+        text = format_amount(units, zkbtc if name == "zkBTC" else app.labels.denominations.of(name))
     described = Max(largest.parameter, str(units), text, largest.is_all, payment=None)
     if payment is not None:
         described.payment = "in" if payment.is_paid_in else "out"

@@ -6,7 +6,7 @@ from msgspec import Struct
 
 from grail.client.chain.max_amount.sweep import plan_sweep
 from grail.client.chain.max_amount.whole_balance import WholeBalance
-from grail.display import amount
+from grail.display import format_amount
 from grail.display.key_figures import abbreviate_token
 from grail.page.api.values import (
     Amount,
@@ -48,13 +48,13 @@ async def find_max_payment(call: ApiCall, body: MaxPaymentRequest) -> MaxPayment
         built = sweep.build(session.purse(wallet.script, fee_rate=body.fee_rate))
         assert sweep.remainder is not None
         units = built.tx.outputs[0].sats
-        text = f"{amount(units)}, after a fee of {amount(built.fee)}"
+        text = f"{format_amount(units)}, after a fee of {format_amount(built.fee)}"
         remainder = sweep.remainder(built)
     else:
         token = session.labels.token(body.token)
         balance = WholeBalance(wallet, token, b"", CoinPolicy.UNCONFIRMED)
         units = balance.measure()
-        text = amount(units, abbreviate_token(session.labels.denomination(token)))
+        text = format_amount(units, abbreviate_token(session.labels.denomination(token)))
         remainder = balance.describe_remainder()
     if remainder:
         call.warnings.append(remainder)

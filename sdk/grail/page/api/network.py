@@ -151,7 +151,7 @@ def _resolve_local_operator(call: ApiCall) -> tuple[OperatorControls, str]:
     names = [operator.name for operator in call.session.file.operators]
     if name not in names:
         hint = f"available: {', '.join(names)}"
-        raise NotFound(f"no operator is called {short_repr.as_given(name)}", hint=hint)
+        raise NotFound(f"no operator is called {short_repr.format_input(name)}", hint=hint)
     return _require_controls(call), name
 
 
@@ -189,7 +189,7 @@ def _find_zone_replicas(controls: OperatorControls, zone: str) -> list[Replica]:
     zones = sorted({replica.zone for replica in replicas})
     if zone not in zones:
         hint = f"available: {', '.join(zones)}"
-        raise NotFound(f"no zone is called {short_repr.as_given(zone)}", hint=hint)
+        raise NotFound(f"no zone is called {short_repr.format_input(zone)}", hint=hint)
     return [replica for replica in replicas if replica.zone == zone]
 
 

@@ -24,7 +24,7 @@ from grail.client.orders.limits import find_order_loss, quote_whole_order
 from grail.client.orders.listing import DeskOrders
 from grail.client.orders.terms import OrderTerms
 from grail.client.orders.views import PlacedOrder, State
-from grail.display import amount
+from grail.display import format_amount
 from grail.errors import GrailError, InvalidInput
 from grail.page.api.balance_rows import make_reader
 from grail.page.api.values import (
@@ -237,10 +237,15 @@ async def place_order(call: ApiCall, body: NewOrder) -> Receipt:
                 reader.get_unit(token.name) if body.in_btc else token
                 for token in (terms.direction.sold, terms.direction.bought)
             )
-            sold, bought = amount(order.amount_in, sold_unit), amount(order.least, bought_unit)
+            sold = format_amount(order.amount_in, sold_unit)
+            bought = format_amount(order.least, bought_unit)
             api_receipt.summary = f"an order to sell {sold} for at least {bought}"
             expiry = f"with block {order.expires:,}"
-            api_receipt.rows = [("expires", expiry), ("tip", amount(order.tip)), *api_receipt.rows]
+            api_receipt.rows = [
+                ("expires", expiry),
+                ("tip", format_amount(order.tip)),
+                *api_receipt.rows,
+            ]
     return api_receipt
 
 

@@ -26,7 +26,7 @@ from grail.page.api.values import (
 from grail.page.call_names import name_own_transaction
 from grail.payments import pending_actions
 from grail.payments.balance_change import SATS, BalanceChange, Drafted
-from grail.payments.flow import NOBODY, flow_of
+from grail.payments.flow import NOBODY, build_flow
 from grail.payments.hints import PEG_IN
 from grail.payments.multipart.progress import CallProgress, find_progress
 from grail.payments.multipart.records import MultipartRecord
@@ -186,7 +186,7 @@ async def get_progress(call: ApiCall, query: ProgressQuery) -> Progress:
 
 def summarize_call(session: Session, job: Outgoing, reader: Reader) -> str:
     """Say whose call this is, and what it would pay and get."""
-    flow = flow_of(job.psbt.tx, session.ledger, session.labels)
+    flow = build_flow(job.psbt.tx, session.ledger, session.labels)
     owner = next(filter(None, map(session.labels.owners.get, job.accounts)), "")
     name = "cancellation" if job.what == CANCELLATION else job.what
     if history_name := name_own_transaction(session, job.psbt.tx):

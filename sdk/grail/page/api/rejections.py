@@ -7,13 +7,13 @@ from contextlib import contextmanager
 
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.tracing.rule_lines import find_failed_line
-from grail.display import amount
+from grail.display import format_amount
 from grail.display.amounts import append_units_note, has_units_hint
 from grail.display.key_figures import abbreviate_token
 from grail.errors import GrailError, RefusalKind, Unsatisfied
 from grail.wallet.rejected_amounts import get_amount_hint
 from grail.web.error_texts import SOURCE_ATTRIBUTE
-from grail.zk.location import unsatisfied
+from grail.zk.location import make_unsatisfied_error
 
 
 @contextmanager
@@ -44,11 +44,11 @@ def _reword_underflow(app: AsyncDeployedApp, error: GrailError, rejection: Unsat
     chain = app.now()
     available, requested = rejection.values.values()
     message = f"the difference is below zero, since the app takes {requested:,} from {available:,}"
-    error.args = unsatisfied(message, rejection.file, rejection.line, {}).args
+    error.args = make_unsatisfied_error(message, rejection.file, rejection.line, {}).args
     assert chain.pool is not None
     holds = app.views(chain).of(chain.pool).holds
     if reserves := [
-        amount(n, abbreviate_token(holds.denominations.of(token)))
+        format_amount(n, abbreviate_token(holds.denominations.of(token)))
         for token, n in holds.items()
         if n == available
     ]:

@@ -7,7 +7,7 @@ from msgspec import Struct
 from grail.client.chain.apps.deployed_list import format_app_name
 from grail.page.api.effects import read_action_effects
 from grail.page.api.values import Event, to_api_events
-from grail.payments.flow import flow_of
+from grail.payments.flow import build_flow
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.protocol.charms.stages import TxStage
@@ -97,7 +97,7 @@ async def _describe_transaction(session: Session, txid: Txid, height: int | None
     tx = ledger.ever_seen(txid)
     if tx is None:  # the network went back in time
         return Transaction(str(txid), height, "", [])
-    flow = flow_of(tx, ledger, session.labels)
+    flow = build_flow(tx, ledger, session.labels)
     actions = []
     for stage in list_accepted_stages(ledger, tx):
         for contract, number in stage.actions.items():

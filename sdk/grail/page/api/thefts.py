@@ -12,8 +12,8 @@ from grail.page.api.values import Input, WalletName, open_local_wallet, resolve_
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.thefts import attempt
-from grail.user_input.short_repr import as_given
-from grail.wallet.payee import namesakes
+from grail.user_input.short_repr import format_input
+from grail.wallet.payee import group_wallets_by_script
 from grail.web.api import ApiCall, NotFound
 
 _PLAIN_REASONS = {
@@ -67,7 +67,7 @@ def list_local_deposits(session: Session) -> list[tuple[str, PendingDeposit]]:
     context = session.context()
     return [
         (account.name, pending)
-        for account, *_ in namesakes(session.store, session.network.chain).values()
+        for account, *_ in group_wallets_by_script(session.store, session.network.chain).values()
         for pending in Terms(session.store, account.name).pending(context, account, session.ledger)
     ]
 
@@ -79,7 +79,7 @@ def _find_deposit(session: Session, contract: Contract, outpoint: str) -> Pendin
         if str(pending.coin.outpoint) == outpoint:
             return pending
     raise NotFound(
-        f"no wallet on this machine has the unspent deposit {as_given(outpoint, 80)}",
+        f"no wallet on this machine has the unspent deposit {format_input(outpoint, 80)}",
         hint="choose one of a wallet's deposits",
     )
 

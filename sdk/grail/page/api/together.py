@@ -13,7 +13,7 @@ from grail.client.app_results import ActionResult
 from grail.client.async_app import Preview
 from grail.client.together.block import AsyncTogether
 from grail.client.wallet import AsyncWallet
-from grail.display import amount
+from grail.display import format_amount
 from grail.page.api import formatting
 from grail.page.api.actions import (
     CalleeEffects,
@@ -241,7 +241,7 @@ async def preview_with_step_rows(
         to_json_value(limits),
         list(map(_describe_step, preview.steps)),
         str(preview.fee),
-        [*amount_rows, *step_rows, ("miners' fee", amount(preview.fee))],
+        [*amount_rows, *step_rows, ("miners' fee", format_amount(preview.fee))],
         dict(wallet.labels.denominations.select(tokens).decimals),
         list(quoted.risks),
         [],  # `add_call_report` adds the warnings

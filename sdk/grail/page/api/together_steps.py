@@ -15,7 +15,7 @@ from grail.client.together.step_references import (
     resolve_reference,
     takes_reference,
 )
-from grail.display import amount
+from grail.display import format_amount
 from grail.errors import GrailError, InvalidInput
 from grail.page.api.actions import parse_action
 from grail.page.api.apps import open_app_for_call
@@ -171,7 +171,7 @@ class StepAdder:
             units = parse_amount_field(
                 labels, name, value, [token], require_units=self._require_units
             )
-            return amount(units, labels.denomination(token))
+            return format_amount(units, labels.denomination(token))
         if labels.known(reference["token"]) != token:
             raise InvalidInput(
                 f"got {reference[0]}, expected an amount of {name}",

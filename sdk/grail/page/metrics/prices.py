@@ -22,7 +22,7 @@ from grail.page.forms import render_form, render_hidden_field
 from grail.page.metrics.cards import render_problems, render_value
 from grail.page.public.session import is_visitor
 from grail.page.widgets import render_avatar
-from grail.wallet.payee import wallet_names
+from grail.wallet.payee import list_wallet_names
 from grail.web.error_texts import format_error_line
 
 
@@ -121,7 +121,7 @@ class PriceCard:
 
 
 def _find_local_oracle(app: AsyncDeployedApp) -> str:
-    for name in wallet_names(app.session.store):
+    for name in list_wallet_names(app.session.store):
         with suppress(GrailError):  # a damaged wallet, or a network other than regtest
             if app.reader.prices.is_oracle(name):
                 return name

@@ -12,7 +12,7 @@ from grail.client.metrics.source import PositionRow
 from grail.client.metrics.values import MetricValue
 from grail.client.results.app_history import ActionKey
 from grail.errors import GrailError
-from grail.wallet.payee import wallet_names
+from grail.wallet.payee import list_wallet_names
 
 History = Sequence[tuple[int | None, Mapping[str, MetricValue]]]
 """Heights with their values, the oldest first. An unconfirmed action has no height."""
@@ -54,7 +54,7 @@ def read_view_metrics(
         source = ChainSource(app, cached=True)
         if source.missing:
             metrics.notes.append(_explain_missing(app.description.name, source.missing))
-        owner = app.reader.owner(wallet) if wallet in wallet_names(app.session.store) else 0
+        owner = app.reader.owner(wallet) if wallet in list_wallet_names(app.session.store) else 0
         metrics.values = source.list_values(owner)
         metrics.has_declared = any(not spec.is_view for spec in source.evaluator.specs.values())
         if metrics.has_declared:

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from grail.display import amount
+from grail.display import format_amount
 from grail.errors import InvalidInput
 from grail.page.api.values import open_local_wallet
 from grail.payments.session import Session
 from grail.protocol.charms.app import App
 from grail.user_input.amount_parser import read_amount_text
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.wallet.account import Account, WatchOnlyAccount, check_name
 from grail.wallet.amount_reader import parse_amount
 from grail.wallet.names import Labels
@@ -31,8 +31,8 @@ class FaucetOffer:
         """List the amounts."""
         amounts = {labels.show(token): units for token, units in self.tokens.items()}
         tokens = labels.denominations.for_display(amounts)
-        texts = (amount(units, tokens.of(name)) for name, units in amounts.items())
-        return " and ".join((amount(self.sats), *texts))
+        texts = (format_amount(units, tokens.of(name)) for name, units in amounts.items())
+        return " and ".join((format_amount(self.sats), *texts))
 
 
 async def read_faucet_offer(
@@ -70,12 +70,12 @@ def _read_token_amounts(session: Session, texts: Sequence[str], account: Account
         units, token = parse_amount(session.labels, read_amount_text(text))
         if token is None or token in amounts or units <= 0:
             raise InvalidInput(
-                f"faucet: got {as_given(text)}, expected one positive amount for each token",
+                f"faucet: got {format_input(text)}, expected one positive amount for each token",
                 hint='list each token once, as in "100 USD"',
             )
         balance = sum(coin.units(token) for coin in session.held(account.script))
         if balance < units:
-            held = amount(balance, session.labels.denomination(token))
+            held = format_amount(balance, session.labels.denomination(token))
             raise InvalidInput(
                 f"faucet: {account.name} has {held}, expected at least {text}",
                 hint="fund that wallet for all visitors first: the faucet does not mint",

@@ -13,7 +13,7 @@ from grail.quorum.transport import HostTransport
 from grail.storage.store import Store
 from grail.types import XOnlyKey
 from grail.wallet.names import Labels
-from grail.wallet.payee import Payee, scripts
+from grail.wallet.payee import Payee, map_scripts_to_names
 
 WALLET_NAME = "my-wallet"
 """The name of the only wallet in a visitor's session. Everybody else appears as an address."""
@@ -76,7 +76,7 @@ class VisitorSession(Session):
     async def _follow_node(self) -> None:
         just_sent = frozenset(self._just_sent)
         if self.ledger.selective:
-            self.ledger.watch_scripts(scripts(self.store, self.network.chain))
+            self.ledger.watch_scripts(map_scripts_to_names(self.store, self.network.chain))
             self._author.visitor_outboxes.add(self.outbox)
         await self._author._follow_node()  # noqa: SLF001 -- the caller has the shared lock
         self._just_sent -= just_sent

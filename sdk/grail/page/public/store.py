@@ -6,7 +6,7 @@ import shutil
 from contextlib import AbstractContextManager
 from pathlib import Path
 
-from grail.storage.private_files import private_folder
+from grail.storage.private_files import ensure_private_folder
 from grail.storage.store import APPS, CLAIMS, FOLDERS, WALLETS, DiskStore, MemoryStore, Store
 from grail.wallet import names
 
@@ -110,5 +110,5 @@ class VisitorStore:
 
 
 def _open_folder(folder: Path) -> DiskStore:
-    private_folder(folder.parent)
-    return DiskStore.open(private_folder(folder))
+    ensure_private_folder(folder.parent)
+    return DiskStore.open(ensure_private_folder(folder))

@@ -25,7 +25,14 @@ from grail.page.views import add_toolbar, handle_search
 from grail.page.wallets import render_address_page, render_wallet_view
 from grail.page.widgets import Tab
 from grail.web.hints import select_page_hint
-from grail.web.site import PageRequest, PageResponse, View, link, section, whole
+from grail.web.site import (
+    PageRequest,
+    PageResponse,
+    View,
+    render_section,
+    render_unabbreviated,
+    render_view_link,
+)
 
 _PLAY_TERMS = (
     "This site signs for a play wallet, and can spend its coins. "
@@ -51,7 +58,7 @@ async def _render_own_wallet(request: PageRequest) -> PageResponse | str:
     if not _get_visitor(request).address:
         await request.session.refresh()
         text = "Connect your wallet to see its balances and transactions."
-        return PageResponse("Wallet", [section("no-wallet", tag("p", text))])
+        return PageResponse("Wallet", [render_section("no-wallet", tag("p", text))])
     if request.named.get("name") != WALLET_NAME:
         return f"wallets/{WALLET_NAME}"
     tabs = [_render_funding_tab(_get_visitor(request))]
@@ -63,7 +70,7 @@ async def _render_own_wallet(request: PageRequest) -> PageResponse | str:
 def _render_funding_tab(visitor: VisitorNetwork) -> Tab:
     parts = [
         tag("p", "Calls need sats for the miners' fee. Pay some to your address on this site:"),
-        tag("p", whole(visitor.address)),
+        tag("p", render_unabbreviated(visitor.address)),
         tag("button", "Copy address", data_copy=visitor.address),
     ]
     if not isinstance(visitor.session, PlaySession):
@@ -123,7 +130,7 @@ def _render_funding_notice(visitor: VisitorNetwork) -> Html:
     is_funded = not visitor.address or any(
         not coin.charms for coin in session.ledger.coins(session.payee(WALLET_NAME))
     )
-    funding_link = link("Fund your address", "wallets", WALLET_NAME, class_="link")
+    funding_link = render_view_link("Fund your address", "wallets", WALLET_NAME, class_="link")
     notice = tag("p", "You have no sats for fees here yet. ", funding_link, class_="card padded")
     return tag("div", "" if is_funded else notice, id="funding")
 

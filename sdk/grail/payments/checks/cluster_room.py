@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from grail.display import amount
+from grail.display import format_amount
 from grail.draft.assembled import Assembled
 from grail.errors import ChainFull
 from grail.node import cluster_limits
@@ -37,7 +37,8 @@ async def check_cluster_room(
         hint += "; if one of them is yours, wallet.raise_fee() makes it confirm sooner"
     raise ChainFull(
         f"{_describe_cluster(cluster)}, and the last place in their cluster is kept for a fee "
-        f"bump: got a fee of {amount(assembled.fee)}, expected at least {amount(min_fee)}",
+        f"bump: got a fee of {format_amount(assembled.fee)}, "
+        f"expected at least {format_amount(min_fee)}",
         hint=hint,
     )
 

@@ -25,12 +25,12 @@ from grail.types import Txid
 from grail.wallet import family
 from grail.wallet.ledger import Ledger
 
-RESTORE_HINT = web_wording.advice(
+RESTORE_HINT = web_wording.add_web_wording(
     "net.app(id, Class, keys=FOLDER, **first_entries) rebuilds an app and uploads it",
     web="ask the app's author to upload it again",
 )
 
-_PAY_ANYWAY_HINT = web_wording.advice(
+_PAY_ANYWAY_HINT = web_wording.add_web_wording(
     f"{RESTORE_HINT}. To pay the app anyway, e.g. to repay a loan: net.app(id, own_copy=True)",
     web="ask the app's author to upload it again, and then repeat the call",
 )

@@ -57,7 +57,7 @@ async def load_proving_key(
             raw = await _download_zkey(session, app, action, show_progress=show_progress)
             if show_progress:
                 names = ", ".join(await anyio.to_thread.run_sync(list_contributors, raw))[:300]
-                notebook.note(
+                notebook.show_note(
                     f"{app.name}.{action}: its proving key lists these contributors, who together "
                     f"could forge proofs: {names or 'none'}"
                 )

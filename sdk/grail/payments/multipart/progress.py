@@ -6,14 +6,14 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from grail.display import amount
+from grail.display import format_amount
 from grail.display.amounts import NO_DECIMALS
 from grail.errors import InvalidInput
 from grail.payments.multipart.old_peg_outs import read_old_peg_out, read_old_peg_outs
 from grail.payments.multipart.records import MultipartRecord
 from grail.payments.operation import make_keyed_intent
 from grail.payments.outbox import GIVEN_UP
-from grail.payments.records import Outgoing, request_of
+from grail.payments.records import Outgoing, encode_signed_request
 from grail.payments.send_context import SendContext
 from grail.payments.status import TxStatus
 from grail.types import Txid
@@ -22,7 +22,7 @@ AmountFormatter = Callable[[int, str], str]
 
 
 def _format_units(units: int, token: str) -> str:
-    return amount(units, NO_DECIMALS.of(token))
+    return format_amount(units, NO_DECIMALS.of(token))
 
 
 class PaidPart(NamedTuple):
@@ -82,17 +82,17 @@ class CallProgress:
         }
         return replace(self, paid_parts={**self.paid_parts, **new_parts})
 
-    def describe(self, format_amount: AmountFormatter = _format_units) -> str:
+    def describe(self, format_units: AmountFormatter = _format_units) -> str:
         """Say how much is paid, and how much is not."""
         record = self.record
         rest = "given up" if record.is_given_up and self.open else "open"
         if not record.token:
             paid = f"{self.paid:,} of {record.total:,} transactions"
             return f"sent: {paid}; {rest}: {self.open:,}"
-        paid = format_amount(self.paid, record.token)
-        return f"paid: {paid}; {rest}: {format_amount(self.open, record.token)}"
+        paid = format_units(self.paid, record.token)
+        return f"paid: {paid}; {rest}: {format_units(self.open, record.token)}"
 
-    def describe_given_up(self, format_amount: AmountFormatter = _format_units) -> str:
+    def describe_given_up(self, format_units: AmountFormatter = _format_units) -> str:
         """Tell the user of a cancellation what stays paid, and what a repeat would do."""
         repeat = (
             "The same call again starts from zero"
@@ -101,7 +101,7 @@ class CallProgress:
         )
         return (
             f"the {self.record.what} was partly done, which cannot be undone "
-            f"({self.describe(format_amount)}). {repeat}"
+            f"({self.describe(format_units)}). {repeat}"
         )
 
 
@@ -176,7 +176,7 @@ def make_paid_part_record(session: SendContext, progress: CallProgress) -> Outgo
     for part in reversed([*progress.paid_parts.values()]):
         sent = session.outbox.get(part.txid)
         if (tx := sent.tx if sent else session.ledger.ever_seen(part.txid)) is not None:
-            return Outgoing(record.what, request_of(tx), 0, accounts=(record.account,))
+            return Outgoing(record.what, encode_signed_request(tx), 0, accounts=(record.account,))
     return None
 
 

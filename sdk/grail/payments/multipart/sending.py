@@ -23,7 +23,7 @@ from grail.payments.multipart.progress import (
 from grail.payments.multipart.records import MultipartRecord, PartAttempt
 from grail.payments.operation import Operation, get_idempotency_key
 from grail.payments.receipt import Receipt
-from grail.payments.records import Outgoing, request_of
+from grail.payments.records import Outgoing, encode_signed_request
 from grail.payments.send import Payer, retry_while_coins_locked
 from grail.payments.session import Session
 from grail.types import Txid
@@ -278,6 +278,6 @@ async def read_receipt(session: Session, what: str, txid: Txid) -> Receipt:
         tx, fee = sent.tx, sent.fee
     else:
         tx = await session.known(txid)
-        _, fee = await ancestor_fees.size_and_fees(session.ledger, [txid])
-    job = Outgoing(what, request_of(tx), fee)
+        _, fee = await ancestor_fees.sum_size_and_fees(session.ledger, [txid])
+    job = Outgoing(what, encode_signed_request(tx), fee)
     return replace(steps.build_receipt(session, job, tx, fee), earlier=True)

@@ -29,7 +29,7 @@ from grail.simulation.guards.callee_outputs import check_callee_outputs
 from grail.simulation.reading.liquidity import read_provider
 from grail.simulation.reading.markets import get_builtin_pool_state, get_exchange_state
 from grail.simulation.receipts import SimulatedReceipt
-from grail.user_input.quantities import limit
+from grail.user_input.quantities import read_optional_limit
 
 
 class SimulatedLiquidity(LiquidityReceipt, SimulatedReceipt):
@@ -134,7 +134,8 @@ class LiquidityCalls(Owned):
     ) -> SimulatedLiquidity:
         check_amount_types(request)
         pool, shown = split_quote(pool, request)
-        deadline, limits = limit(deadline, "blocks"), Limits.from_arguments(min_out, slippage)
+        deadline = read_optional_limit(deadline, "blocks")
+        limits = Limits.from_arguments(min_out, slippage)
         world = self.simulation.world
         state = get_exchange_state(world, world.labels.contract(pool))
 

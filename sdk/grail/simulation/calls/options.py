@@ -21,7 +21,7 @@ from grail.client.arguments.call_options import (
 from grail.client.wallet import AsyncWallet
 from grail.connection.connection import Connection
 from grail.errors import InvalidInput, WrongArguments
-from grail.user_input.quantities import limit
+from grail.user_input.quantities import read_optional_limit
 from grail.wallet import fee_rates
 
 IGNORED_OPTIONS = frozenset({"fee_rate", "fee_limit", "patience", "unconfirmed"})
@@ -30,7 +30,7 @@ IGNORED_OPTIONS = frozenset({"fee_rate", "fee_limit", "patience", "unconfirmed"}
 
 def resolve_fee_rate(requested_rate: object) -> int:
     """Return the sat/vB that a local chain would use. Raises `InvalidInput`."""
-    rate = limit(requested_rate, "sat/vB")
+    rate = read_optional_limit(requested_rate, "sat/vB")
     if rate is None:
         return fee_rates.FEE_RATE
     fee_rates.check_fee_rate(

@@ -52,9 +52,9 @@ from grail.client.together.receipts import (
     Gain,
     TogetherReceipt,
     add_carrier_sats,
-    flow_told,
+    format_flow,
     step_rows,
-    total,
+    sum_by_token,
 )
 from grail.client.together.routes import HasRoute, Route
 from grail.client.together.stages import (
@@ -71,7 +71,12 @@ from grail.errors import InsufficientFunds
 from grail.protocol.charms.app import Contract
 from grail.simulation.apps import SimulatedAction, SimulatedApp, unpack_call
 from grail.simulation.engine.arguments import Owned, renew_prices
-from grail.simulation.engine.changes import BalanceChange, NewBalances, commit, compute_balances
+from grail.simulation.engine.changes import (
+    BalanceChange,
+    NewBalances,
+    commit_transaction,
+    compute_balances,
+)
 from grail.simulation.engine.coin_arguments import (
     accept_own_changes,
     has_coin,
@@ -259,7 +264,7 @@ def _add_carrier_sats(steps: Sequence[Any]) -> tuple[Any, ...]:
 
 def _sum_gets(steps: Sequence[Any]) -> Gets:
     plans = [step.plan for step in steps]
-    return Gets(total(add_carrier_sats(_list_gains(plans))), plans[0].world.labels)
+    return Gets(sum_by_token(add_carrier_sats(_list_gains(plans))), plans[0].world.labels)
 
 
 def _check_steps_compatible(plans: Sequence[Plan]) -> None:
@@ -374,7 +379,7 @@ def execute_plans(plans: Sequence[Plan], label: str) -> dict[str, Any]:
     if plans[-1].stage:
         commit_in_stages(step, plans, balances)
     else:
-        commit(world, step, balances, collect_effects(plans), plans=plans)
+        commit_transaction(world, step, balances, collect_effects(plans), plans=plans)
     world.last = plans
     return {"what": label, "_results": receipts, "_sent_at": sent_at}
 
@@ -434,7 +439,7 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         """The sum of the steps so far, by token; negative for what the sender pays."""
         if self._receipt is not None:
             return self._receipt.gets
-        return Gets(total(self._list_step_gets()), self._world.labels)
+        return Gets(sum_by_token(self._list_step_gets()), self._world.labels)
 
     def _list_step_gets(self) -> list[dict[str, int]]:
         return add_carrier_sats([step.gain for step in self._steps])
@@ -815,4 +820,4 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
 
     def _rows(self) -> Sequence[Sequence[Cell]]:
         steps = self._receipt.steps if self._receipt else self._build_step_receipts()
-        return [*step_rows(steps), ("total", f"the sender {flow_told(self.gets)}")]
+        return [*step_rows(steps), ("total", f"the sender {format_flow(self.gets)}")]

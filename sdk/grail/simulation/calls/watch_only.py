@@ -24,7 +24,7 @@ from grail.calls.block_hooks import pause_hooks
 from grail.calls.user_warnings import MaxWarning, warn
 from grail.client.orders.terms import OrderTerms
 from grail.connection.preparer import Preparer
-from grail.display import amount
+from grail.display import format_amount
 from grail.draft.draft import CARRIER
 from grail.errors import GrailError, InvalidInput, Refused
 from grail.payments import owner_psbt
@@ -279,13 +279,15 @@ class WatchOnlyWallet(SimulatedWallet):
             for label, sign in (("you pay", -1), ("you get", 1))
             if (
                 texts := [
-                    amount(abs(n), after.denomination(t)) for t, n in own.items() if n * sign > 0
+                    format_amount(abs(n), after.denomination(t))
+                    for t, n in own.items()
+                    if n * sign > 0
                 ]
             )
         ]
         gets = {"sats" if t == SATS_NUMBER else after.shown(t): n for t, n in own.items()}
         summary = f"{name}: {'; '.join(map(' '.join, rows))}".removesuffix(": ")
-        rows.append(("miners' fee", amount(0)))
+        rows.append(("miners' fee", format_amount(0)))
         return PreparedCall(psbt.to_base64(), (0,), str(tx.txid), summary, 0, gets, tuple(rows))
 
     def _send(self, signed: Psbt) -> Any:

@@ -12,7 +12,7 @@ from grail.client.max_amount.remainders import (
     describe_stranded,
     make_empty_error,
 )
-from grail.display import amount
+from grail.display import format_amount
 from grail.simulation.engine.arguments import Owned
 from grail.simulation.engine.world import SATS_NUMBER, World
 
@@ -48,7 +48,7 @@ def _warn_unless_signed(wallet: Owned, text: str) -> None:
 def _iter_other_holdings(world: World, owner: int) -> Iterator[str]:
     deposits = (each for each in world.deposits.values() if each.owner == owner)
     if sats := sum(deposit.coin.sats for deposit in deposits if deposit.end is None):
-        yield f"{amount(sats)} deposited, and not yet pegged in"
+        yield f"{format_amount(sats)} deposited, and not yet pegged in"
     for state in world.apps.values():
         count = sum(owner in position.coin.fields for position in state.coins.values())
         count += sum(order.owner == owner for order in state.orders.values())
@@ -59,4 +59,4 @@ def _iter_other_holdings(world: World, owner: int) -> Iterator[str]:
     balances = world.balances[owner]
     for token in sorted(balances, key=world.shown):
         if (units := balances[token]) and token != SATS_NUMBER:
-            yield amount(units, world.denomination(token))
+            yield format_amount(units, world.denomination(token))

@@ -33,7 +33,7 @@ from grail.client.deposits import (
 from grail.client.results.peg_out_results import PegOutPreview
 from grail.contract.circuits.compiler import CompiledApp, compile_app
 from grail.crypto.schnorr import KeyPair
-from grail.display import Listed, amount
+from grail.display import Listed, format_amount
 from grail.draft.assembled import Assembled, Context
 from grail.draft.draft import CARRIER, Purse
 from grail.draft.escrow import DEFAULT_RECOVERY_DELAY, draft_take_back
@@ -44,13 +44,18 @@ from grail.protocol.charms.roster_record import Epoch, Record
 from grail.simulation.calls.options import resolve_fee_rate
 from grail.simulation.calls.whole_balance import resolve_units
 from grail.simulation.engine.arguments import Owned
-from grail.simulation.engine.changes import BalanceChange, Effect, commit, compute_balances
+from grail.simulation.engine.changes import (
+    BalanceChange,
+    Effect,
+    commit_transaction,
+    compute_balances,
+)
 from grail.simulation.engine.log import Row
 from grail.simulation.engine.once import pay_once
 from grail.simulation.engine.world import ADDRESS_PREFIX, SATS_NUMBER, Deposited, World
 from grail.simulation.receipts import SimulatedPayment
 from grail.types import OutPoint, Txid, TxOut, XOnlyKey
-from grail.user_input.quantities import MAX, is_max_word, whole
+from grail.user_input.quantities import MAX, is_max_word, read_integer
 from grail.wallet import fee_rates
 from grail.wallet.amount_reader import convert_amount, read_units
 from grail.wallet.coins import Coin
@@ -145,7 +150,7 @@ class ZkbtcCalls(Owned):
         world = self.simulation.world
         kind, *arguments = step
         balances = compute_balances(world, flows, lambda: str(kind))
-        commit(world, (kind, world.height, self.number, *arguments), balances, effects)
+        commit_transaction(world, (kind, world.height, self.number, *arguments), balances, effects)
 
     def _attach_live_status(self, pending: SimulatedDeposit) -> SimulatedDeposit:
         """Let a deposit show its present state."""
@@ -180,8 +185,8 @@ class ZkbtcCalls(Owned):
         """Pay sats to a deposit of this wallet, as `Wallet.deposit` does."""
         resolve_fee_rate(SendOptions.read(once, fee_rate, fee_limit).fee_rate)
         sats = read_units(self.simulation.world.labels, sats, None)
-        max_fee = whole(max_fee)
-        delay = whole(delay, "blocks")
+        max_fee = read_integer(max_fee)
+        delay = read_integer(delay, "blocks")
         world = self.simulation.world
         account = _make_toy_account(self.name)
         context = _make_draft_context(world)
@@ -243,7 +248,7 @@ class ZkbtcCalls(Owned):
             flows = [(record.owner, world.directory.zkbtc.fe, output.sats)]
             self._commit_zkbtc_step(("peg-in", current.coin.outpoint, rate), flows, effects)
             owner = world.directory.owners[record.owner]
-            return SimulatedPayment("peg-in", f"{owner} gets {amount(output.sats, 'zkBTC')}")
+            return SimulatedPayment("peg-in", f"{owner} gets {format_amount(output.sats, 'zkBTC')}")
 
         return pay_once(self, once, ("peg-in", pending.coin.outpoint), pay)
 
@@ -275,7 +280,7 @@ class ZkbtcCalls(Owned):
             self._commit_zkbtc_step(
                 step, [(self.number, SATS_NUMBER, sats)], [self._make_spend_effect(record, "")]
             )
-            return SimulatedPayment(RECOVERY, f"{self.name} gets {amount(sats)}")
+            return SimulatedPayment(RECOVERY, f"{self.name} gets {format_amount(sats)}")
 
         return pay_once(self, once, (RECOVERY, pending.coin.outpoint), pay)
 
@@ -318,7 +323,7 @@ class ZkbtcCalls(Owned):
             flows = [(self.number, token.fe, -units), (owner, SATS_NUMBER, sats)]
             self._commit_zkbtc_step(step, flows, effects)
             return SimulatedPayment(
-                "peg-out", f"{world.directory.owners[owner]} gets {amount(sats)}"
+                "peg-out", f"{world.directory.owners[owner]} gets {format_amount(sats)}"
             )
 
         return pay_once(self, once, ("peg-out", size, owner), pay)
@@ -337,7 +342,7 @@ class ZkbtcCalls(Owned):
         if is_max_word(units):
             return MAX
         labels = self.simulation.world.labels
-        return whole(convert_amount(labels, units, labels.zkbtc))
+        return read_integer(convert_amount(labels, units, labels.zkbtc))
 
     def _make_zkbtc_purse(self, rate: int) -> Purse:
         """Return one coin with all of this wallet's zkBTC."""

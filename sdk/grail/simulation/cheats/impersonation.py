@@ -54,7 +54,7 @@ def _reject_unusable_owner(world: World, text: str) -> None:
             hint="pass the address itself",
         )
     own_hrp = world.directory.hrp
-    address = pasted_text.address(text)
+    address = pasted_text.read_pasted_address(text)
     for hrp, chain in _CHAINS.items():
         try:
             script = addresses.from_address(address, hrp)

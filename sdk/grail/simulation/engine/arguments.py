@@ -10,8 +10,12 @@ from typing import Any, NamedTuple
 from grail.client.arguments.app_arguments import ArgumentReader, Arguments, CoinHandle
 from grail.client.arguments.list_arguments import expand_signed_groups
 from grail.client.prices.feed import CalleeFeeds, PriceFeed
-from grail.contract.app_class.escrow import escrows_of
-from grail.contract.app_class.utxo_classes import coins_in, coins_of, find_app_field_for_coin
+from grail.contract.app_class.escrow import get_hinted_escrows
+from grail.contract.app_class.utxo_classes import (
+    find_app_field_for_coin,
+    get_hinted_coin_classes,
+    list_coin_classes,
+)
 from grail.contract.datatypes.abi import scalars
 from grail.contract.datatypes.abi.composites import NOTE_PART
 from grail.contract.datatypes.abi.types import AbiType, prefix_errors
@@ -263,15 +267,15 @@ class Parameters:
                 arguments.append(
                     {part: parsed.private[f"{name}.{part}"] for part in hint.shape.inputs}
                 )
-            elif escrow_spec := escrows_of(hint):
+            elif escrow_spec := get_hinted_escrows(hint):
                 arguments.append(
                     Coins(parsed.escrows, are_escrows=True, is_one=hint is escrow_spec[0])
                 )
             elif field := find_app_field_for_coin(self._app.plain.layout.app, hint):
-                kind = coins_in(self._app.plain.apps[field]).index(hint) + 1
+                kind = list_coin_classes(self._app.plain.apps[field]).index(hint) + 1
                 handle = replace(parsed.foreign[name][1], kind=kind)
                 arguments.append(Coins([handle], are_escrows=False, is_one=True, field=field))
-            elif coin_classes := coins_of(hint):
+            elif coin_classes := get_hinted_coin_classes(hint):
                 handles = [next(coins) for _ in coin_classes]
                 arguments.append(Coins(handles, are_escrows=False, is_one=hint in coin_classes))
             elif hint in FIELD_CLASSES:

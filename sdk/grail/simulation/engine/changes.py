@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterable, Sequence
 from contextvars import ContextVar
 from typing import Any, NamedTuple
 
-from grail.display import amount
-from grail.display.amounts import short_amount
+from grail.display import format_amount
+from grail.display.amounts import format_short_amount
 from grail.errors import InsufficientFunds, InvalidInput
 from grail.simulation.engine.log import Row
 from grail.simulation.engine.world import CHEAT, World
@@ -41,8 +41,8 @@ def compute_balances(
             if hint and world.directory.has_unknown_sats(owner):
                 hint = f"the fork may not see all sats of this address; {hint}"
             message = (
-                f"{get_label()}: {owner_name} has {amount(balance, denomination)}, "
-                f"and needs {short_amount(-units, denomination)}"
+                f"{get_label()}: {owner_name} has {format_amount(balance, denomination)}, "
+                f"and needs {format_short_amount(-units, denomination)}"
             )
             if name == "sats" and -units > MAX_MONEY:
                 raise InvalidInput(message, hint=hint)  # on a chain, this is not a valid amount
@@ -52,7 +52,7 @@ def compute_balances(
 
 
 class DeferredCommit(NamedTuple):
-    """The arguments of a `commit` that is deferred."""
+    """The arguments of a `commit_transaction` that is deferred."""
 
     step: Row
     balances: NewBalances
@@ -64,10 +64,10 @@ class DeferredCommit(NamedTuple):
 DEFERRED_COMMITS: ContextVar[list[DeferredCommit] | None] = ContextVar(
     "the pending commits", default=None
 )
-"""While this has a list, `commit` only adds to it. `once.py` says why."""
+"""While this has a list, `commit_transaction` only adds to it. `once.py` says why."""
 
 
-def commit(
+def commit_transaction(
     world: World,
     step: Row,
     balances: NewBalances,
@@ -131,7 +131,7 @@ def commit_cheat(
     if world.checker is not None:
         checker = world.checker.record_cheat(changed_apps)
         effects = [*effects, (setattr, (world, "checker", checker))]
-    commit(world, (CHEAT, summary, *replay_details), balances, effects, blocks=0)
+    commit_transaction(world, (CHEAT, summary, *replay_details), balances, effects, blocks=0)
 
 
 def _apply_changes(  # noqa: PLR0917 -- a hot path

@@ -16,7 +16,7 @@ from grail.payments.operation import (
 )
 from grail.simulation.compiling import has_same_rules
 from grail.simulation.engine.arguments import Owned, WrittenArguments
-from grail.simulation.engine.changes import DEFERRED_COMMITS, DeferredCommit, commit
+from grail.simulation.engine.changes import DEFERRED_COMMITS, DeferredCommit, commit_transaction
 from grail.simulation.engine.private_calls import wrap_private_values
 from grail.simulation.engine.rows import find_first_entries
 from grail.simulation.engine.world import Deployed, World
@@ -79,7 +79,7 @@ def _pay_unless_repeated[T](
         result = context.run(_pay_and_stamp_result, world, pay)
         [(step, balances, effects, blocks, plans)] = deferred
         store_result = world.done.__setitem__, (full_key, (identity, result))
-        commit(world, step, balances, [*effects, store_result], blocks, plans=plans)
+        commit_transaction(world, step, balances, [*effects, store_result], blocks, plans=plans)
         return stamp_fee(world, result)
     if earlier_call[0] != identity:
         raise make_key_reused_error(full_key[1], getattr(earlier_call[1], "what", "a deploy"))

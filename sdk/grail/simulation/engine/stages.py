@@ -19,7 +19,12 @@ from grail.contract.app_class.call import DEPLOY
 from grail.contract.execution.plain.around import remove_collected_payments
 from grail.contract.execution.plain.maps import get_map_writes
 from grail.contract.execution.plain.stored import Stored, apply_map_writes
-from grail.simulation.engine.changes import Effect, NewBalances, commit, compute_balances
+from grail.simulation.engine.changes import (
+    Effect,
+    NewBalances,
+    commit_transaction,
+    compute_balances,
+)
 from grail.simulation.engine.log import Row
 from grail.simulation.engine.plans import Plan, collect_effects, compute_waiting_payments
 from grail.simulation.engine.world import SATS_NUMBER, AppState, World
@@ -102,7 +107,7 @@ def _compute_state_after(call: Plan) -> AppState:
 
 
 def commit_in_stages(step: Row, plans: Sequence[Plan], balances: NewBalances) -> None:
-    """As `commit`, for plans of several stages. `balances` are those after the last one."""
+    """As `commit_transaction`, for several stages. `balances` are those after the last one."""
     world = plans[0].world
     stages = split_stages(plans)
     effects: list[Effect] = []
@@ -112,7 +117,7 @@ def commit_in_stages(step: Row, plans: Sequence[Plan], balances: NewBalances) ->
         effects.append((_StageCommit(step, stage, earlier_plans, len(stages)).apply, ()))
     # A market takes its fee from the sats, so no stage may write them again.
     sats = [balance for balance in balances if balance[1] == SATS_NUMBER]
-    commit(world, step, sats, effects, plans=plans)
+    commit_transaction(world, step, sats, effects, plans=plans)
 
 
 class _StageCommit:

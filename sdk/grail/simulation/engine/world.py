@@ -35,7 +35,7 @@ from grail.contract.execution.plain.stored import Stored
 from grail.contract.execution.plain.summary import summarize_class
 from grail.contract.execution.price import Signer
 from grail.contract.pipeline.pooled_compiler import compile_dependencies, trace_if_needed
-from grail.display.amounts import Denomination, short_unit
+from grail.display.amounts import Denomination, get_short_unit_label
 from grail.errors import InvalidInput, WrongArguments
 from grail.payments.status import TxStatus
 from grail.pickling.bindings import DeployedBindings
@@ -49,7 +49,7 @@ from grail.simulation.forks.source import ForkSource
 from grail.storage.store import MemoryStore
 from grail.types import OutPoint
 from grail.user_input import name_checks, pasted_text, short_repr
-from grail.user_input.quantities import advice, whole
+from grail.user_input.quantities import make_number_hint, read_integer
 from grail.wallet import coins
 from grail.wallet.account import Account
 from grail.wallet.amount_formatter import Declarations
@@ -137,7 +137,7 @@ class Directory(Immutable):
     def learn_address(self, text: str) -> bytes | None:
         """Remember an address as an owner, and return its script; None for any other text."""
         try:
-            script = addresses.from_address(pasted_text.address(text), self.hrp)
+            script = addresses.from_address(pasted_text.read_pasted_address(text), self.hrp)
         except InvalidInput:
             return None
         self.owners.setdefault(script_fe(script), addresses.to_address(script, self.hrp))
@@ -560,10 +560,10 @@ class World:
         asset = self.directory.tokens.get(token)
         units = convert_amount(self.labels, value, asset)
         try:
-            return whole(units, short_unit(self.denomination(token)))
+            return read_integer(units, get_short_unit_label(self.denomination(token)))
         except InvalidInput as error:  # give the hint that a chain gives
             if not isinstance(error, WrongArguments):
-                error.hint = advice(
+                error.hint = make_number_hint(
                     units, "sats" if asset is None else self.labels.format_unit(asset)
                 )
             raise
@@ -593,7 +593,7 @@ class World:
         if not isinstance(payee, str):
             if not isinstance(getattr(payee, "script", None), bytes):
                 raise WrongArguments(
-                    f"got {short_repr.as_given(payee)}, expected somebody to pay",
+                    f"got {short_repr.format_input(payee)}, expected somebody to pay",
                     hint="pass an address, a wallet, or a wallet's name",
                 )
             name = getattr(payee, "name", "this wallet")
@@ -603,7 +603,7 @@ class World:
                     hint=f"use this network's wallet: net.wallet({name!r}), or the name {name!r}",
                 )
             return self.directory.get_script(name)
-        name = pasted_text.pasted(payee).removeprefix(ADDRESS_PREFIX)
+        name = pasted_text.clean_pasted_text(payee).removeprefix(ADDRESS_PREFIX)
         if name in self.wallets or name in self.directory.scripts:
             return self.directory.get_script(name)
         if script := self.directory.learn_address(payee):
@@ -614,7 +614,9 @@ class World:
         wallets_hint = (
             f"known wallets: {', '.join([*self.wallets][:20]) or 'none'}; or give an address"
         )
-        hint = " ".join(filter(None, (name_checks.nearest(name, [*self.wallets]), wallets_hint)))
+        hint = " ".join(
+            filter(None, (name_checks.suggest_nearest_name(name, [*self.wallets]), wallets_hint))
+        )
         raise InvalidInput(
             f"no wallet is called {name[:90]!a} here, and it is not an address of {chain}",
             hint=format_ethereum_hint(name) or hint,

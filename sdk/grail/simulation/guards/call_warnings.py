@@ -13,7 +13,7 @@ from grail.client.exchanges.sizes import check_order
 from grail.client.guards import privacy
 from grail.client.guards.leaf_values import collect_numbers, iter_field_leaves, iter_row_leaves
 from grail.client.maps.secret_trials import list_plain_results
-from grail.contract.app_class.escrow import escrows_of
+from grail.contract.app_class.escrow import get_hinted_escrows
 from grail.contract.datatypes.abi.composites import NoteType
 from grail.contract.datatypes.abi.scalars import HASH, SEAL
 from grail.contract.datatypes.abi.types import AbiType
@@ -70,7 +70,9 @@ def check_order_limit(world: World, state: AppState, order: Order, written_minim
         trial_state = replace(state, orders={_PLACEHOLDER_OUTPOINT: unlimited_order})
         rejection = None
         for name, method in state.app.plain.methods.items():
-            if [(escrows_of(hint) or (None, 1))[1] > 1 for hint in method.types.values()] == [True]:
+            if [
+                (get_hinted_escrows(hint) or (None, 1))[1] > 1 for hint in method.types.values()
+            ] == [True]:
                 escrows = Coins([_PLACEHOLDER_OUTPOINT], are_escrows=True, is_one=False)
                 try:
                     trial = QuotePlan(

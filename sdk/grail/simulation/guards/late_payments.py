@@ -19,7 +19,7 @@ from grail.client.guards.late_payments import (
 )
 from grail.client.guards.leaf_values import collect_numbers
 from grail.contract.execution.plain.around import CallContext, PromptPayments, add_pending_payment
-from grail.display import amount
+from grail.display import format_amount
 from grail.simulation.engine.other_apps import build_call_context
 from grail.simulation.engine.plans import Plan, QuotePlan
 from grail.simulation.engine.world import AppState
@@ -33,12 +33,12 @@ def iter_call_risks(plan: Plan) -> Iterator[Warning]:
     if not payments:
         return
 
-    def format_amount(token: int, units: int) -> str:
-        return amount(units, plan.world.denomination(token))
+    def format_payment(token: int, units: int) -> str:
+        return format_amount(units, plan.world.denomination(token))
 
     users = {*collect_numbers(plan.iter_argument_leaves()), plan.sender} - {plan.state.app.owner}
     trials = _SimulatedTrials(plan, users)
-    yield from iter_late_payment_risks(plan.what(), payments, trials, format_amount)
+    yield from iter_late_payment_risks(plan.what(), payments, trials, format_payment)
 
 
 def _iter_late_payments(plan: Plan) -> Iterator[tuple[int, int, int]]:

@@ -29,7 +29,7 @@ def explain_outdated(world: World, app: Deployed) -> str:
 def notify_if_outdated(handle: object, world: World, app: Deployed) -> None:
     """Show a note if the app is outdated. `reset_checks` will call the handle's `_forget`."""
     _checked_handles.add(handle)
-    events = getattr(notebook.shell(), "events", None)
+    events = getattr(notebook.get_ipython_shell(), "events", None)
     if events is not None and reset_checks not in events.callbacks["pre_run_cell"]:
         events.register("pre_run_cell", reset_checks)
     if reason := explain_outdated(world, app):

@@ -10,7 +10,7 @@ from types import FunctionType
 from typing import Any
 
 from grail.contract.app_class.call import STATE
-from grail.contract.app_class.utxo_classes import actions_of
+from grail.contract.app_class.utxo_classes import get_actions
 from grail.contract.audit.deployed import DeployedChain
 from grail.contract.audit.steps import (
     AuditState,
@@ -68,7 +68,7 @@ class SimulatedChain(DeployedChain):
         if self._monitor is None:
             self._monitor = InvariantMonitor(self, invariants)
             # A new app has emitted nothing yet, and tracing it to list its events is slow.
-            for function in self.layout.code.find_called_functions(*actions_of(self.app)):
+            for function in self.layout.code.find_called_functions(*get_actions(self.app)):
                 self._monitor.emitted.update(find_first_strings(function.__code__, "emit"))
         return self._monitor
 

@@ -53,7 +53,9 @@ def build_error(
 
     values = dict(list(recorder.values.items())[-MAX_VALUES:])
     name = method.__name__
-    lines = [f"{location.place(file, line)}: {cause} breaks the invariant {name} of {app}"]
+    lines = [
+        f"{location.format_location(file, line)}: {cause} breaks the invariant {name} of {app}"
+    ]
     lines += (inspect.getdoc(method) or "").splitlines()[:1]
     if raised is not None:
         lines.append(f"it raised {type(raised).__name__ if step.has_secrets else repr(raised)}")

@@ -8,9 +8,13 @@ from copy import copy
 from dataclasses import dataclass, field
 from typing import Any, cast
 
-from grail.contract.app_class.escrow import escrows_of
+from grail.contract.app_class.escrow import get_hinted_escrows
 from grail.contract.app_class.secret import Secret
-from grail.contract.app_class.utxo_classes import Guarded, coins_of, find_app_field_for_coin
+from grail.contract.app_class.utxo_classes import (
+    Guarded,
+    find_app_field_for_coin,
+    get_hinted_coin_classes,
+)
 from grail.contract.audit.invariant import Step
 from grail.contract.audit.messages import MessageArgument
 from grail.contract.audit.named_values import UNTRUSTED_KEY
@@ -189,12 +193,12 @@ def _convert_arguments(chain: SimulatedChain, call: Plan) -> dict[str, Any]:
             *numbers, x, y, _, _, _ = (value[part] for part in hint.shape.inputs)
             fields = tuple(map(chain.make_argument, hint.parts, numbers))
             arguments[name] = MessageArgument(hint.shape, fields, poseidon([x, y]))
-        elif escrows_of(hint):
+        elif get_hinted_escrows(hint):
             escrows = _view_escrows(chain, call)
             arguments[name] = escrows[0] if isinstance(value, Coin) else escrows
         elif app_field := find_app_field_for_coin(chain.app, hint):
             arguments[name] = OtherCoinRef(app_field, _refer_to_coins(value))
-        elif coins_of(hint):
+        elif get_hinted_coin_classes(hint):
             arguments[name] = _refer_to_coins(value)
         elif hint in FIELD_CLASSES:
             arguments[name] = chain.make_argument(FIELD_CLASSES[hint], value)

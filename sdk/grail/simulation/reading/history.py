@@ -8,8 +8,8 @@ from functools import cache, partial
 from typing import Any, NamedTuple
 
 from grail.calls.tracebacks import find_rejection
-from grail.client.app_coins import beside
-from grail.client.maps.views import Event, Published, plain
+from grail.client.app_coins import merge_with_app_fields
+from grail.client.maps.views import Event, Published, convert_for_json
 from grail.client.results.app_history import (
     AppEvent,
     History,
@@ -227,7 +227,7 @@ class LoggedRows:
                 if (name := f"holds {self._views.format_token_name(token)}") not in holdings:
                     holdings[name] = [0] * len(log)
                 holdings[name][row] = units
-        columns = beside(
+        columns = merge_with_app_fields(
             leading_columns | published,
             self._fields(),
             {n: c for n, c in holdings.items() if any(c)},
@@ -250,7 +250,7 @@ class LoggedRows:
     def _decode_column(self, type_: Scalar, numbers: list[int]) -> list[Any]:
         if type_ in [U64, U128]:
             return numbers
-        decoded = {n: plain(type_.to_python(n, self._views)) for n in set(numbers)}
+        decoded = {n: convert_for_json(type_.to_python(n, self._views)) for n in set(numbers)}
         return [*map(decoded.__getitem__, numbers)]
 
     def _fields(self) -> dict[str, list[Any]]:
@@ -305,7 +305,7 @@ def count_actions_up_to(log: Log, height: int, minimum: int = 0) -> int:
 def build_history(
     world: World, state: AppState, limit: int | None, since: object, confirmations: int
 ) -> History:
-    """See `grail.client.chain.history_reader.history`."""
+    """See `grail.client.chain.history_reader.read_app_history`."""
     limit, confirmations = read_history_limits(limit, confirmations)
     log = state.log
     contract = state.app.contract

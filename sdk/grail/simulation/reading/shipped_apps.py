@@ -32,7 +32,7 @@ from grail.simulation.reading import markets
 from grail.simulation.reading.history import LoggedRows
 from grail.simulation.reading.liquidity import read_provider
 from grail.types import TxOut
-from grail.user_input.quantities import whole
+from grail.user_input.quantities import read_integer
 from grail.views.loans import (
     LoansView,
     build_loans_view,
@@ -117,7 +117,7 @@ class MarketViews:
         """The loans of a lending app, and the price at which each loan is liquidated."""
         app = self.app(self.world.labels.contract(bank))
         state = self.world.apps[get_key(app.contract)]
-        future_prices = [whole(n, "units") for n in prices]
+        future_prices = [read_integer(n, "units") for n in prices]
         fields = app.state.fields
         rows = LoggedRows(self.world, state)
         if not is_bank({*fields, *state.app.outline.methods}):

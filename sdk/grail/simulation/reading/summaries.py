@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from grail.client.together.receipts import flow_told
+from grail.client.together.receipts import format_flow
 from grail.contract.app_class.call import DEPLOY
-from grail.display import amount
+from grail.display import format_amount
 from grail.simulation.engine.log import Row
 from grail.simulation.engine.rows import KIND, DeployStep, StageKeys, read_stages
 from grail.simulation.engine.world import CHEAT, AppState, World
@@ -37,7 +37,7 @@ def _describe_call(world: World, state: AppState, index: int) -> str:
     call = LoggedRows(world, state)[index]
     app = world.app_name(state.app)
     action = f"deployed {app}" if call.action == DEPLOY else f"called {app}.{call.action}"
-    return f"{call.sender or 'somebody'} {action}: {flow_told(call.gets, ('paid', 'got'))}"
+    return f"{call.sender or 'somebody'} {action}: {format_flow(call.gets, ('paid', 'got'))}"
 
 
 def _describe_other_step(world: World, step: Row) -> str:
@@ -50,12 +50,12 @@ def _describe_other_step(world: World, step: Row) -> str:
         case "wallet", _:
             return f"{wallet} is a new wallet"
         case "faucet", [sats, *_]:
-            return f"the faucet paid {amount(sats)} to {wallet}"
+            return f"the faucet paid {format_amount(sats)} to {wallet}"
         case "issue", [token, units, *_]:
-            return f"{wallet} issued {amount(units, world.denomination(token))}"
+            return f"{wallet} issued {format_amount(units, world.denomination(token))}"
         case (("payment" | "transfer"), [token, units, payee, *_]):
-            paid = amount(units, world.denomination(token))
+            paid = format_amount(units, world.denomination(token))
             return f"{wallet} paid {paid} to {get_owner_name(world, payee)}"
         case "deposit", [_, sats, *_]:
-            return f"{wallet} deposited {amount(sats)}"
+            return f"{wallet} deposited {format_amount(sats)}"
     return f"{wallet}: {kind}"

@@ -8,7 +8,7 @@ from functools import cache, cached_property, partial
 from typing import Any, cast
 
 from grail.client.adapters.naming import AdaptedExchange
-from grail.client.app_coins import CoinView, Positions, beside
+from grail.client.app_coins import CoinView, Positions, merge_with_app_fields
 from grail.client.app_results import Renamed
 from grail.client.arguments.app_arguments import CoinHandle
 from grail.client.maps.views import Event, MapView, SetView, decode_writes, label_writes
@@ -275,7 +275,7 @@ class Views:
         last = {"take_back_at": order.take_back_at}
         return CoinView(  # type: ignore[call-arg]  # mypy misses the InitVar
             escrow.name,
-            beside(first, terms, last),
+            merge_with_app_fields(first, terms, last),
             self.units(order.coin.holds),
             outpoint,
             _formatter=self.formatter,

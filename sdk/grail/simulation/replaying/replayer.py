@@ -10,15 +10,15 @@ from itertools import islice
 from typing import Any, NamedTuple, NoReturn
 
 from grail.client.arguments.escrows import LIMIT
-from grail.client.chain.history_reader import history as real_history
+from grail.client.chain.history_reader import read_app_history as real_history
 from grail.client.guards.call_risks import RISK_CODES
 from grail.client.guards.enum_warning import open_without_class
 from grail.client.maps.views import Event, Show, entry_name, shown_value
 from grail.connection.minting import deliver_zkbtc
 from grail.contract.app_class.call import DEPLOY
-from grail.contract.app_class.escrow import escrows_of
+from grail.contract.app_class.escrow import get_hinted_escrows
 from grail.contract.app_class.secret import Secret
-from grail.contract.app_class.utxo_classes import CARRIER, SATS, coins_of
+from grail.contract.app_class.utxo_classes import CARRIER, SATS, get_hinted_coin_classes
 from grail.contract.datatypes.abi.defined import Compound
 from grail.contract.datatypes.abi.scalars import (
     APP,
@@ -456,14 +456,14 @@ class Replayer:
                 )
             elif isinstance(hint, MessageType):
                 arguments[name] = self._sign_message(state, hint, argument)
-            elif escrows_of(hint):
+            elif get_hinted_escrows(hint):
                 orders = (
                     [self._find_order(state.app.key, outpoint) for outpoint in argument]
                     if isinstance(argument, list)
                     else None
                 )
                 arguments[name] = orders or self._find_order(state.app.key, argument)
-            elif coins_of(hint):
+            elif get_hinted_coin_classes(hint):
                 arguments[name] = argument
             elif issubclass(hint, Price):
                 arguments[name] = self._sign_price(state, *argument)

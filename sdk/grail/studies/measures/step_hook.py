@@ -11,7 +11,7 @@ from grail.market.venue import Venue
 from grail.simulation.apps import Running, SimulatedApp
 from grail.simulation.network import Simulation
 from grail.user_input.callbacks import check_accepts_arguments
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 
 OnStep = Callable[[Simulation, Any, float], object]
 """Gets an exchange's simulation, the app in it, and the market price."""
@@ -35,7 +35,8 @@ def guard_hook(on_step: OnStep, originals: Sequence[Running]) -> OnStep:
     """
     if not callable(on_step) or inspect.iscoroutinefunction(on_step):
         raise InvalidInput(
-            f"on_step: got {as_given(on_step)}, expected a function that is not async", hint=HINT
+            f"on_step: got {format_input(on_step)}, expected a function that is not async",
+            hint=HINT,
         )
     check_accepts_arguments(on_step, "on_step", "sim", "app", "price")
 

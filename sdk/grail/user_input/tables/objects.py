@@ -9,7 +9,7 @@ from itertools import islice
 from typing import Any
 
 from grail.errors import InvalidInput
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.user_input.tables.table import (
     ABSENT,
     MAX_COLUMNS,
@@ -59,7 +59,7 @@ def _find_inner_table(document: dict[Any, Any], spec: TableSpec) -> Table | None
     # A flat object beside rows describes them, as `{"row_count": 2}` does.
     found = [(path, node) for path, node in found if not isinstance(node, dict)] or found
     if len(found) > 1:
-        paths = ", ".join(as_given(".".join(path), 40) for path, _ in found[:10])
+        paths = ", ".join(format_input(".".join(path), 40) for path, _ in found[:10])
         raise InvalidInput(
             f"got {len(found):,} tables, expected one: {paths}", hint="pass only one of them"
         )

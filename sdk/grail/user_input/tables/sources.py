@@ -11,7 +11,7 @@ from typing import Any
 
 from grail.errors import InvalidInput, TooLarge
 from grail.user_input.saved_files import decode_json_file
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.user_input.tables.csv_text import read_csv_rows, read_csv_text
 from grail.user_input.tables.objects import read_dict, read_list
 from grail.user_input.tables.table import Table, TableSpec, is_row_numbering, make_label
@@ -47,8 +47,8 @@ def read_table(data: Any, spec: TableSpec) -> Table:
         expected = "a dict, a list of pairs" if spec.width > 1 else "a list"
         is_file = isinstance(data, str) and re.search(r"\.\w{3,4}$", data)
         raise InvalidInput(
-            f"got {as_given(data, 60)}, expected {expected}, a DataFrame or the Path of a file",
-            hint=f"for a file, write Path({as_given(data, 60)})" if is_file else "",
+            f"got {format_input(data, 60)}, expected {expected}, a DataFrame or the Path of a file",
+            hint=f"for a file, write Path({format_input(data, 60)})" if is_file else "",
         )
     if hasattr(data, "line_num") and not hasattr(data, "fieldnames"):  # a `csv.reader`
         return read_csv_rows((data.line_num, cells) for cells in data)
@@ -103,7 +103,7 @@ def _parse_file(raw: bytes, suffix: str, spec: TableSpec) -> Table:
     if isinstance(document, dict):
         return read_dict(document, spec, may_wrap=True)
     if not isinstance(document, list):
-        raise InvalidInput(f"got {as_given(document, 60)}, expected a JSON list or object")
+        raise InvalidInput(f"got {format_input(document, 60)}, expected a JSON list or object")
     return read_list(document)
 
 
@@ -117,7 +117,7 @@ def _read_frame(frame: Any) -> Table:
     row_labels = index.tolist() if is_counter or len(levels) > 1 else [row[0] for row in rows]
 
     def format_location(row: int) -> str:
-        return f"row {row + 1} (index {as_given(row_labels[row], 70)})"
+        return f"row {row + 1} (index {format_input(row_labels[row], 70)})"
 
     labels = [make_label(column.name) for column in columns]
     return Table(rows, range(len(rows)), format_location, labels, "the DataFrame", len(levels))

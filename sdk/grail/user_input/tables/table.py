@@ -11,9 +11,9 @@ from numbers import Integral
 from typing import Any, Literal
 
 from grail.errors import InvalidInput, TooLarge
-from grail.user_input.name_checks import nearest
-from grail.user_input.pasted_text import pasted
-from grail.user_input.short_repr import as_given
+from grail.user_input.name_checks import suggest_nearest_name
+from grail.user_input.pasted_text import clean_pasted_text
+from grail.user_input.short_repr import format_input
 
 MAX_ROWS = 1_000_000
 """Maximum number of rows that are read. No description holds more."""
@@ -205,9 +205,11 @@ class Table:
         is_position = isinstance(selector, Integral) and not isinstance(selector, bool)
         if not matches and is_position and -len(columns) <= int(str(selector)) < len(columns):
             return columns[int(str(selector))]
-        suggestion = "" if matches else nearest(str(selector), filter(None, self.names))
+        suggestion = (
+            "" if matches else suggest_nearest_name(str(selector), filter(None, self.names))
+        )
         raise InvalidInput(
-            f"{argument}: {len(matches)} columns are named {as_given(selector)}, expected one",
+            f"{argument}: {len(matches)} columns are named {format_input(selector)}, expected one",
             hint=suggestion
             or f"choose one of {self.format_choices(matches or columns)}; "
             f"a position is from 0 to {len(columns) - 1}",
@@ -217,13 +219,15 @@ class Table:
         """Return what a user can write to choose each of these columns."""
         names = [self.names[index] for index in indices[:20]]
         return ", ".join(
-            as_given(name, 40) if name and names.count(name) == 1 else str(index - self.index_count)
+            format_input(name, 40)
+            if name and names.count(name) == 1
+            else str(index - self.index_count)
             for index, name in zip(indices, names, strict=False)
         )
 
 
 def _fold(name: str) -> str:
-    return pasted(name).casefold()
+    return clean_pasted_text(name).casefold()
 
 
 def _list_spellings(label: Label) -> set[str]:

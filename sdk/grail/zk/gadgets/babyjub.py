@@ -14,11 +14,11 @@ from functools import cache
 
 from grail.crypto import babyjub as reference
 from grail.errors import InvalidInput
-from grail.zk.circuit import Field, Provable, as_field, circuit_of, existing_circuit
+from grail.zk.circuit import Field, Provable, as_field, find_circuit, get_circuit
 from grail.zk.gadgets.bits import Bool
-from grail.zk.location import refuse
+from grail.zk.location import raise_unsatisfied
 from grail.zk.program import Op
-from grail.zk.r1cs import inverse
+from grail.zk.r1cs import invert_field_element
 
 A = reference.A
 D = reference.D
@@ -40,13 +40,13 @@ class Point(Provable):
     def checked(cls, x: Field | int, y: Field | int) -> Point:
         """Assert that these coordinates are on the curve. This needs four constraints."""
         point = cls(as_field(x), as_field(y))
-        circuit = circuit_of(point.x, point.y)
+        circuit = find_circuit(point.x, point.y)
         message = "the point is not on the curve"
         if circuit is None:
             try:
                 reference.Point(point.x.value, point.y.value)
             except InvalidInput:
-                refuse(message, {"x": point.x.value, "y": point.y.value})
+                raise_unsatisfied(message, {"x": point.x.value, "y": point.y.value})
             return point
         with circuit.statement(message, x=point.x, y=point.y):
             x2, y2 = point.x * point.x, point.y * point.y
@@ -173,8 +173,8 @@ def _select_one_of_four(low: Bool, high: Bool, *values: Field) -> Field:
 def _divide_fields(numerator: Field, denominator: Field) -> Field:
     """Divide in one constraint. For points on the curve, `denominator` is never zero."""
     if denominator.is_constant:
-        return numerator * inverse(denominator.value)
-    circuit = existing_circuit(numerator, denominator)
+        return numerator * invert_field_element(denominator.value)
+    circuit = get_circuit(numerator, denominator)
     quotient = circuit.hint(Op.DIV, numerator, denominator)
     with circuit.statement("is not the sum of the two points", above=numerator, below=denominator):
         circuit.enforce(denominator, quotient, numerator)

@@ -12,7 +12,7 @@ everything that the signature is meant for: the statement, the app, the network 
 from __future__ import annotations
 
 from grail.crypto import babyjub as reference
-from grail.zk.circuit import Field, as_field, circuit_of
+from grail.zk.circuit import Field, as_field, find_circuit
 from grail.zk.gadgets.babyjub import Point, times_base
 from grail.zk.gadgets.bits import is_zero, to_all_bits, to_bits
 from grail.zk.gadgets.integers import UInt
@@ -33,7 +33,7 @@ def assert_signed(key: Point, message: Field | int, r8: Point, s: Field | int) -
     """
     message_field = as_field(message)
     scalar = as_field(s)
-    circuit = circuit_of(key.x, key.y, message_field, r8.x, r8.y, scalar)
+    circuit = find_circuit(key.x, key.y, message_field, r8.x, r8.y, scalar)
     if circuit is None:
         _constrain_signature(key, message_field, r8, scalar)
         return

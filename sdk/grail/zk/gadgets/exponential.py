@@ -21,10 +21,10 @@ from functools import cache
 from math import factorial
 from typing import NamedTuple
 
-from grail.zk.circuit import Field, as_field, circuit_of
+from grail.zk.circuit import Field, as_field, find_circuit
 from grail.zk.gadgets import wide
 from grail.zk.gadgets.bits import Bits, decompose, is_zero
-from grail.zk.location import centered
+from grail.zk.location import center_field_element
 
 type Value = int | Field
 
@@ -231,13 +231,17 @@ def _require_in_range(
         wide.narrow_to_bits(value - low, width, message, **operand_fields)
         if high - low + 1 < 1 << width:
             wide.narrow_to_bits(high - value, width, message, **operand_fields)
-    elif not low <= (centered(value.value) if isinstance(value, Field) else value) <= high:
+    elif (
+        not low
+        <= (center_field_element(value.value) if isinstance(value, Field) else value)
+        <= high
+    ):
         raise OutOfRange(message, {k: n for k, n in operands.items() if isinstance(n, int)})
 
 
 def _group_as_statement(*values: Value) -> AbstractContextManager[None]:
     """Join steps that cannot fail. A description lists each statement with its operands."""
-    circuit = circuit_of(*(value for value in values if isinstance(value, Field)))
+    circuit = find_circuit(*(value for value in values if isinstance(value, Field)))
     return nullcontext() if circuit is None else circuit.statement("is not the fixed-point result")
 
 

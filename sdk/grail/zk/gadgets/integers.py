@@ -17,9 +17,9 @@ from __future__ import annotations
 from math import isqrt
 
 from grail.errors import InvalidInput
-from grail.zk.circuit import Field, Provable, circuit_of, existing_circuit
+from grail.zk.circuit import Field, Provable, find_circuit, get_circuit
 from grail.zk.gadgets.bits import Bool, as_bool, decompose
-from grail.zk.location import WIDE_PRODUCT_HINT, app_line, place, refuse
+from grail.zk.location import WIDE_PRODUCT_HINT, find_app_line, format_location, raise_unsatisfied
 from grail.zk.program import Op
 from grail.zk.r1cs import MODULUS
 
@@ -68,7 +68,7 @@ class UInt(Provable):
         if self._awaits:
             bits = self._awaits
             self._awaits = 0
-            circuit = circuit_of(self._raw)
+            circuit = find_circuit(self._raw)
             if circuit is None:
                 _assert_fits_bits(
                     self._raw, bits, f"the value does not fit {bits} bits", value=self._raw
@@ -239,7 +239,7 @@ def less(left: UInt | int, right: UInt | int) -> Bool:
         return Bool.constant(difference.value > MODULUS // 2)
     bits = max(a.bits, b.bits)
     shifted = difference + (1 << bits)
-    circuit = existing_circuit(a.field, b.field)
+    circuit = get_circuit(a.field, b.field)
     with circuit.statement("a comparison has one answer", left=a.field, right=b.field):
         answer = ~decompose(shifted, bits + 1)[bits]
         circuit.compared(answer.field)
@@ -270,12 +270,12 @@ def divide(left: UInt | int, right: UInt | int) -> tuple[UInt, UInt]:
     b = as_uint(right)
     message = "the divisor is zero, or the quotient is not the whole one"
     if b.field.is_constant and not b.field.value:
-        refuse("the divisor is zero", {"divisor": 0})
+        raise_unsatisfied("the divisor is zero", {"divisor": 0})
     if a.field.is_constant and b.field.is_constant:
         quotient, remainder = divmod(a.field.value, b.field.value)
         return UInt.constant(quotient), UInt.constant(remainder)
     _check_bound((1 << a.bits) * (1 << b.bits), "quotient times divisor")
-    circuit = existing_circuit(a.field, b.field)
+    circuit = get_circuit(a.field, b.field)
     with circuit.statement(message, dividend=a.field, divisor=b.field):
         q = circuit.hint(Op.IDIV, a.field, b.field, name=name_of(a.field, "//", b.field))
         r = circuit.hint(Op.IMOD, a.field, b.field, name=name_of(a.field, "%", b.field))
@@ -290,7 +290,7 @@ def square_root(value: UInt | int) -> UInt:
     number = as_uint(value)
     if number.field.is_constant:
         return UInt.constant(isqrt(number.field.value))
-    circuit = existing_circuit(number.field)
+    circuit = get_circuit(number.field)
     bits = (number.bits + 1) // 2
     with circuit.statement("is not the whole part of the square root", value=number.field):
         root = UInt.checked(circuit.hint(Op.ISQRT, number.field), bits)
@@ -303,16 +303,19 @@ def square_root(value: UInt | int) -> UInt:
 def _assert_fits_bits(value: Field, bits: int, message: str, /, **operands: Field) -> None:
     if value.is_constant:
         if value.value >> bits:
-            refuse(message, {role: f.value for role, f in operands.items() if f.is_constant})
+            raise_unsatisfied(
+                message, {role: f.value for role, f in operands.items() if f.is_constant}
+            )
         return
-    with existing_circuit(value).statement(message, **operands):
+    with get_circuit(value).statement(message, **operands):
         decompose(value, bits)
 
 
 def _check_bound(bound: int, operation: str) -> int:
     if bound >= 1 << MAX_BITS:
         raise InvalidInput(
-            f"{place(*app_line())}: the {operation} may need {bound.bit_length()} bits, "
+            f"{format_location(*find_app_line())}: "
+            f"the {operation} may need {bound.bit_length()} bits, "
             f"more than the {MAX_BITS} that fit",
             hint="divide or range-check an intermediate result first",
         )

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from grail.errors import InvalidInput
-from grail.zk.circuit import Field, as_field, circuit_of
+from grail.zk.circuit import Field, as_field, find_circuit
 from grail.zk.gadgets.bits import Bool, as_bool, select
 from grail.zk.gadgets.poseidon import poseidon
 
@@ -56,7 +56,7 @@ def assert_member(
     root is wrong.
     """
     expected_root = as_field(root)
-    circuit = circuit_of(expected_root, as_field(value), *map(as_field, siblings))
+    circuit = find_circuit(expected_root, as_field(value), *map(as_field, siblings))
     if circuit is None:
         merkle_root(value, siblings, rights).assert_equal(
             expected_root, "the path ends at another root"

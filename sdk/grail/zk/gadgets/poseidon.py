@@ -20,7 +20,7 @@ from functools import cache, lru_cache
 from grail import native
 from grail.crypto import poseidon as reference
 from grail.errors import InvalidInput
-from grail.zk.circuit import Circuit, Field, Gadget, as_field, circuit_of, existing_circuit
+from grail.zk.circuit import Circuit, Field, Gadget, as_field, find_circuit, get_circuit
 from grail.zk.r1cs import MODULUS, ONE
 
 
@@ -37,7 +37,7 @@ def poseidon(inputs: Sequence[Field | int]) -> Field:
     fields = [as_field(value) for value in inputs]
     if not 1 <= len(fields) <= reference.MAX_INPUTS:
         raise InvalidInput(f"poseidon: got {len(fields)} inputs, expected 1 to 16")
-    circuit = circuit_of(*fields)
+    circuit = find_circuit(*fields)
     if all(field.is_constant for field in fields):
         digest = reference.poseidon([field.value for field in fields])
         return Field.constant(digest) if circuit is None else Field({ONE: digest})
@@ -134,7 +134,7 @@ def _apply_mds_matrix(matrix: Sequence[Sequence[int]], powers: Sequence[Field]) 
 def _raise_to_fifth(x: Field) -> Field:
     if x.is_constant:
         return Field.constant(pow(x.value, 5, MODULUS))
-    circuit = existing_circuit(x)
+    circuit = get_circuit(x)
     return Field({circuit.fifth_power(x): 1}, circuit)
 
 
@@ -145,4 +145,4 @@ def _compute_dot_product(row: Sequence[int], fields: Sequence[Field]) -> Field:
         for wire, factor in field.terms.items():
             terms[wire] = terms.get(wire, 0) + coefficient * factor
     reduced = {wire: residue for wire, total in terms.items() if (residue := total % MODULUS)}
-    return Field(reduced, circuit_of(*fields))
+    return Field(reduced, find_circuit(*fields))

@@ -11,7 +11,7 @@ import math
 from collections.abc import Sequence
 from functools import lru_cache
 
-from grail.zk.circuit import Circuit, Field, Gadget, circuit_of
+from grail.zk.circuit import Circuit, Field, Gadget, find_circuit
 from grail.zk.program import Op
 from grail.zk.r1cs import MODULUS, ONE, Terms
 
@@ -39,7 +39,7 @@ def sha256(message: Sequence[Field | bytes]) -> tuple[Field, Field]:
     ]
     variable_parts = [part for part in parts if isinstance(part, Field)]
     shape = tuple(None if isinstance(part, Field) else bytes(part) for part in parts)
-    if not variable_parts or (circuit := circuit_of(*variable_parts)) is None:
+    if not variable_parts or (circuit := find_circuit(*variable_parts)) is None:
         digest = int.from_bytes(hashlib.sha256(b"".join(filter(None, shape))).digest())
         high, low = map(Field.constant, divmod(digest, 1 << 128))
         return high, low

@@ -10,7 +10,7 @@ from grail.zk.circuit import Field, Provable
 from grail.zk.gadgets import wide
 from grail.zk.gadgets.bits import Bool, is_zero, select
 from grail.zk.gadgets.integers import MAX_BITS, UInt, less
-from grail.zk.location import centered, refuse
+from grail.zk.location import center_field_element, raise_unsatisfied
 
 LIMIT = 1 << MAX_BITS - 1
 
@@ -32,7 +32,7 @@ class SInt(Provable):
     def constant(cls, value: int) -> SInt:
         """Return a constant. Raises `Unsatisfied` if it is out of range."""
         if not -LIMIT <= value < LIMIT:
-            refuse(wide.TOO_LARGE, {})
+            raise_unsatisfied(wide.TOO_LARGE, {})
         return cls(Field.constant(value), value, value)
 
     @classmethod
@@ -138,5 +138,5 @@ def mul_div(a: SInt, b: SInt, c: SInt) -> tuple[SInt, SInt]:
 def _make_checked_sint(field: Field, low: int, high: int) -> SInt:
     """Return a result, which must be at most 2^252 in size. Asserts that it is in range."""
     if field.is_constant:
-        return SInt.constant(centered(field.value))
+        return SInt.constant(center_field_element(field.value))
     return SInt(field, low, high).narrowed(MAX_BITS, wide.TOO_LARGE)

@@ -13,12 +13,12 @@ from __future__ import annotations
 
 from contextlib import AbstractContextManager, nullcontext
 
-from grail.zk.circuit import Circuit, Field, assert_product, circuit_of
+from grail.zk.circuit import Circuit, Field, assert_product, find_circuit
 from grail.zk.gadgets.bits import decompose
 from grail.zk.gadgets.integers import MAX_BITS, UInt, name_of
-from grail.zk.location import refuse
+from grail.zk.location import raise_unsatisfied
 from grail.zk.program import Op
-from grail.zk.r1cs import inverse
+from grail.zk.r1cs import invert_field_element
 
 MAX_UINT = (1 << MAX_BITS) - 1
 
@@ -33,7 +33,7 @@ _ONE = UInt.constant(1)
 
 def open_statement(message: str, **operands: Field) -> AbstractContextManager[None]:
     """As `Circuit.statement`, but the operands may all be constants."""
-    circuit = circuit_of(*operands.values())
+    circuit = find_circuit(*operands.values())
     return nullcontext() if circuit is None else circuit.statement(message, **operands)
 
 
@@ -43,7 +43,7 @@ def narrow_to_bits(value: Field, bits: int, message: str, /, **operands: Field) 
         with open_statement(message, **operands):
             return UInt.checked(value, bits)
     if value.value >> bits:
-        refuse(
+        raise_unsatisfied(
             message,
             {role: operand.value for role, operand in operands.items() if operand.is_constant},
         )
@@ -92,7 +92,7 @@ def mul_div(a: UInt, b: UInt, c: UInt) -> tuple[UInt, UInt]:
     if divisor.is_constant:
         c = UInt.constant(divisor.value)
     max_quotient = min(MAX_UINT, a.bound * b.bound // (c.bound if divisor.is_constant else 1))
-    circuit = circuit_of(x, y, divisor)
+    circuit = find_circuit(x, y, divisor)
     assert circuit is not None
     with circuit.statement(TOO_LARGE, left=x, right=y, divisor=divisor):
         product = x * y
@@ -123,7 +123,7 @@ def mul_div(a: UInt, b: UInt, c: UInt) -> tuple[UInt, UInt]:
 
 def _make_checked_constant(value: int) -> UInt:
     if value > MAX_UINT:
-        refuse(TOO_LARGE, {})
+        raise_unsatisfied(TOO_LARGE, {})
     return UInt.constant(value)
 
 
@@ -149,7 +149,7 @@ def _assert_same_low_bits(
             - _sum_column_products(q, c, index)
             - _sum_column_products(rest, [_ONE.field], index)
         )
-        carry = column * inverse(1 << LIMB_BITS)
+        carry = column * invert_field_element(1 << LIMB_BITS)
         decompose(carry + (1 << LIMB_BITS + 3), LIMB_BITS + 4)
 
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 from generators import ptau_file
 
-from grail.apps.shipped import shipped
+from grail.apps.shipped import compile_shipped_apps
 from grail.apps.zkbtc.deploy import draft_deploy
 from grail.bitcoin.addresses import Roster
 from grail.bitcoin.network import MAINNET, REGTEST, SIGNET, Network
@@ -33,7 +33,7 @@ def deploy(app, chain):
 
 def test_Z8_the_deploy_off_regtest_needs_the_keys_of_a_ceremony():
     """Only the deploy's key is made, since no other is loaded."""
-    seeded = shipped(simulated=True).zkbtc
+    seeded = compile_shipped_apps(simulated=True).zkbtc
     r1cs = seeded.circuits["deploy"].r1cs
     power = phase2.compute_min_ptau_power(r1cs)
     zkey = phase2.add_contribution(

@@ -31,7 +31,7 @@ def net():
 
 @pytest.fixture
 def notes(monkeypatch):
-    monkeypatch.setattr(notebook, "note", (said := []).append)
+    monkeypatch.setattr(notebook, "show_note", (said := []).append)
     return said
 
 

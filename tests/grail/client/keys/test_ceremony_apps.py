@@ -14,7 +14,7 @@ from sample_apps.ceremony_keys import Till, held, strict
 
 import grail
 from grail import U64, action
-from grail.apps.shipped import network_apps, shipped
+from grail.apps.shipped import compile_network_apps, compile_shipped_apps
 from grail.bitcoin.addresses import to_address
 from grail.bitcoin.network import SIGNET
 from grail.client.keys import folder as key_folder
@@ -171,10 +171,15 @@ def test_a_key_must_fit_its_hash_its_bundle_and_its_circuit(keys):
     with pytest.raises(Incorrect):
         assert circuits["put"].prover
     with pytest.raises(Incorrect):
-        with_bundle_keys(shipped().token, bundle)
+        with_bundle_keys(compile_shipped_apps().token, bundle)
     with pytest.raises(Incorrect):
-        shipped().with_bundles([shipped().zkbtc.bundle, bundle, shipped().pool])
-    assert shipped().with_bundles(shipped().bundles[2::-1]) == shipped()
+        compile_shipped_apps().with_bundles(
+            [compile_shipped_apps().zkbtc.bundle, bundle, compile_shipped_apps().pool]
+        )
+    assert (
+        compile_shipped_apps().with_bundles(compile_shipped_apps().bundles[2::-1])
+        == compile_shipped_apps()
+    )
 
 
 def test_Z8_nothing_is_made_with_keys_that_the_network_refuses(net):
@@ -187,7 +192,7 @@ def test_Z8_nothing_is_made_with_keys_that_the_network_refuses(net):
 
 
 def test_Z8_no_app_is_funded_if_the_keys_of_zkbtc_are_refused(keys):
-    with strict(shipped(simulated=True)) as net:
+    with strict(compile_shipped_apps(simulated=True)) as net:
         alice = net.wallet("alice")
         net.mine()
         for call in (lambda: alice.deploy(Till, keys=keys), lambda: alice.deposit(90_000)):
@@ -241,8 +246,11 @@ def test_Z8_a_good_app_is_not_funded_with_a_token_whose_keys_are_refused(net):
         alice.issue(900_000, "A")
         alice.issue(900_000, "B")
     net.mine()
-    pool = shipped().pool
-    vks = {n: replace(a, vk=shipped().token.bundle.actions[0].vk) for n, a in pool.actions.items()}
+    pool = compile_shipped_apps().pool
+    vks = {
+        n: replace(a, vk=compile_shipped_apps().token.bundle.actions[0].vk)
+        for n, a in pool.actions.items()
+    }
     good = replace(pool, actions=vks, setup=Setup(bytes(32), (bytes(32),) * len(vks), False))
     apps = replace(net.session.apps, pool=good)
     with patch.object(net.session, "apps", apps), refused(net, "SingleParty"):
@@ -308,14 +316,18 @@ def test_an_app_with_first_entries_opens_with_its_class(net, home, tmp_path):
 @pytest.mark.nightly
 @pytest.mark.usefixtures("home")
 def test_a_network_whose_own_apps_have_a_ceremony_s_keys(tmp_path):
-    verified = folder.verify(held(network_apps(), tmp_path, "ann", "bob"), network_apps())
+    verified = folder.verify(
+        held(compile_network_apps(), tmp_path, "ann", "bob"), compile_network_apps()
+    )
     keyed = [
         with_zkeys(app, {a: key.read() for a, key in verified.of(app.name).items()}, bytes(32))
-        for app in network_apps()
+        for app in compile_network_apps()
     ]
     deploy = keyed[0].circuits["deploy"]
     source = {deploy.key_file.digest: deploy.pk}.get
-    with strict(shipped().with_bundles([app.bundle for app in keyed], source), 4, 3) as net:
+    with strict(
+        compile_shipped_apps().with_bundles([app.bundle for app in keyed], source), 4, 3
+    ) as net:
         for key in verified.keys:
             net.network.operators.files.own.put(key.read())
         alice = net.wallet("alice")

@@ -10,7 +10,7 @@ from sample_apps.liquidity_apps import HONEST, Shelf, Shop
 import grail
 from grail import U64, Call, LiquidityActions, action
 from grail.client.exchanges.declarations import find_fee_declaration
-from grail.contract.app_class.utxo_classes import actions_of
+from grail.contract.app_class.utxo_classes import get_actions
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput
 
@@ -110,7 +110,7 @@ def test_a_subclass_may_have_a_field_or_an_action_of_the_declarations_name(alice
         def liquidity_actions(self, _: Call) -> None:
             self.fee_on = False
 
-    assert list(actions_of(WithAction))[-1] == "liquidity_actions"  # the order is part of the id
+    assert list(get_actions(WithAction))[-1] == "liquidity_actions"  # the order is part of the id
     assert find_fee_declaration(WithAction) is uniswap_v2.Pair.trades
     app = WithField(token0="zkBTC", token1="USD", keeper=alice, liquidity_actions=5)
     pool = alice.deploy(app, amount0="1 BTC", amount1="65_000 USD")

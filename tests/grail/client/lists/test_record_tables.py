@@ -17,7 +17,7 @@ import grail
 from grail import I64, U64, Map, Owner, PooledApp, Set, action
 from grail.client.lists.defaults import find_map_defaults
 from grail.client.lists.entries import read_entries
-from grail.contract.app_class.utxo_classes import maps_of
+from grail.contract.app_class.utxo_classes import get_maps
 from grail.errors import InvalidInput
 
 
@@ -105,7 +105,7 @@ def read(hint, data):
     """A string stands for a file."""
     app = make_app(hint)
     source = io.StringIO(data) if isinstance(data, str) else data
-    return read_entries(maps_of(app)["rows"].shape, source, encode, find_map_defaults(app, "rows"))
+    return read_entries(get_maps(app)["rows"].shape, source, encode, find_map_defaults(app, "rows"))
 
 
 def decode(parsed):

@@ -8,7 +8,7 @@ from sample_apps.map_apps import elsewhere
 import grail
 from grail import U64, Hash, Map, Owner, PooledApp, action
 from grail.contract.datatypes.abi.types import Scalar
-from grail.contract.language.texts import text_number
+from grail.contract.language.texts import encode_text_as_number
 from grail.errors import Unavailable
 from grail.payments.known_apps import KnownApps
 from grail.protocol.charms.app import script_fe
@@ -57,9 +57,9 @@ def test_an_owner_without_an_address_does_not_stop_the_app(world, board, mark):
 def test_every_shown_key_is_a_key_of_its_own(board, mark):
     for chosen in (
         {"a": 0xFF},
-        {"a": text_number("\\xff")},
-        {"a": text_number("a, b"), "b": text_number("c")},
-        {"b": text_number("b, c")},
+        {"a": encode_text_as_number("\\xff")},
+        {"a": encode_text_as_number("a, b"), "b": encode_text_as_number("c")},
+        {"b": encode_text_as_number("b, c")},
         {"h": 5, "who": 7},
         {"a": 0x610062, "who": 0},
     ):
@@ -70,7 +70,7 @@ def test_every_shown_key_is_a_key_of_its_own(board, mark):
 
 
 def test_an_event_cannot_control_a_terminal(mark):
-    [event] = mark(a=text_number("\x1b[2J")).events
+    [event] = mark(a=encode_text_as_number("\x1b[2J")).events
     assert (event.a, repr(event).isprintable()) == ("\x1b[2J", True)
 
 

@@ -10,7 +10,7 @@ from drivers.shell import told
 from sample_apps.map_apps import SIZE, three_stories
 
 import grail
-from grail.storage.private_files import private_folder
+from grail.storage.private_files import ensure_private_folder
 from grail_devnet import Devnet
 
 pytestmark = [pytest.mark.devnet, pytest.mark.nightly]
@@ -28,7 +28,7 @@ def running(tmp_path_factory):
 
 
 def test_three_apps_work_from_a_second_state_folder(running, tmp_path):
-    folder = private_folder(tmp_path / "other")
+    folder = ensure_private_folder(tmp_path / "other")
     file = replace(running.session.file, folder=folder)
     three_stories(running, lambda: grail.connect(file, progress=False))
     assert len([*(folder / "apps").glob("*.maps")]) == 3

@@ -16,7 +16,7 @@ from grail.contract.checks import same_meaning
 from grail.contract.compiled import compression
 from grail.contract.execution import app_cache, branches
 from grail.contract.pipeline import pooled_compiler
-from grail.contract.pipeline.pooled_compiler import check_class, describe, packed_description
+from grail.contract.pipeline.pooled_compiler import check_class, describe, pack_description
 from grail.contract.pipeline.traced_app import open_method_cache
 from grail.errors import InvalidInput, TooLarge
 
@@ -167,7 +167,7 @@ def test_a_new_process_checks_only_the_edited_method(load, tmp_path):
     assert {call.args[1].name for call in samples.mock_calls} == {"add"}
     assert not hashes.called
     with use_cache(tmp_path), spy(pooled_compiler._Compilation, "_compile_path") as compiled:
-        packed = packed_description(app)
+        packed = pack_description(app)
     assert not compiled.called
     expected = pooled_compiler._compile_uncached(app).compiled.bundle.about
     assert compression.hash_unpacked(packed) == expected
@@ -200,7 +200,7 @@ def test_a_warning_of_a_discarded_attempt_to_fork_is_repeated(load, monkeypatch)
 
 
 def test_a_size_near_the_limit_is_measured(load, monkeypatch):
-    monkeypatch.setattr(compression, "MAX_PACKED", len(packed_description(load())) * 3 // 2)
+    monkeypatch.setattr(compression, "MAX_PACKED", len(pack_description(load())) * 3 // 2)
     with spy(pooled_compiler, "compress_description") as measure:
         check_class(load(("STEPS = 4", "STEPS = 5")))
     assert measure.called

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from grail import U64, Owner
-from grail.contract.app_class.utxo_classes import INHERITED, fields_of
+from grail.contract.app_class.utxo_classes import INHERITED, get_fields
 from grail.contract.pooled_app import Guarded, PooledApp
 from grail.errors import InvalidInput
 
@@ -21,11 +21,11 @@ def test_a_guarded_coin_may_have_a_field_named_start() -> None:
         owner: Owner
         start: U64 = 0
 
-    assert "start" in fields_of(Grant)
+    assert "start" in get_fields(Grant)
 
 
 @pytest.mark.parametrize("name", ["start", "before"])
 def test_a_pools_field_with_the_name_of_a_hook_is_refused(name: str) -> None:
     app = type("Vesting", (PooledApp,), {"__annotations__": {name: U64}})
     with pytest.raises(InvalidInput, match=f"Vesting.{name}: got a field"):
-        fields_of(app)
+        get_fields(app)

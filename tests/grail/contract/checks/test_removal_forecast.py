@@ -56,7 +56,7 @@ def test_a_forecast_traces_only_the_methods_that_decide_and_warns_as_a_deploy(ap
 def test_past_the_budget_keys_leave_with_a_note_and_the_compiler_still_decides(app, monkeypatch):
     notes = []
     monkeypatch.setattr(removal_forecast, "FORECAST_BUDGET", 0)
-    monkeypatch.setattr(removal_forecast.notebook, "note", notes.append)
+    monkeypatch.setattr(removal_forecast.notebook, "show_note", notes.append)
     assert list_removing_maps(app) == ["searched", "emptied"]
     assert "emptied, searched" in notes[0]
     with pytest.warns(UserWarning, match=r"app\.state\.emptied"):

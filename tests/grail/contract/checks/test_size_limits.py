@@ -140,7 +140,7 @@ def test_the_limits_hold_for_all_actions_together_and_for_cached_ones(monkeypatc
     sizes = [each.raw.sizes[0] for each in grail.compile_app(Two).circuits.values()]
     monkeypatch.setattr(compression, "MAX_PACKED", 1_000)
     with pytest.raises(TooLarge, match="1,000") as refused:
-        pooled_compiler.packed_description(Two)
+        pooled_compiler.pack_description(Two)
     assert line_of(Two.add, "+=") in str(refused.value)
     Two.STEP = 3
     monkeypatch.setattr(compact, "MAX_EXPANDED", sum(sizes) - 1)

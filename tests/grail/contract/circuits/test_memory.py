@@ -13,7 +13,7 @@ from grail.contract.circuits import memory
 from grail.contract.circuits.key_cache import Cache
 from grail.contract.compiled import app_bytes, compression
 from grail.contract.pipeline import pooled_compiler
-from grail.contract.pipeline.pooled_compiler import describe, packed_description
+from grail.contract.pipeline.pooled_compiler import describe, pack_description
 from grail.zk.circuit import Circuit
 
 
@@ -93,7 +93,7 @@ def test_the_cache_on_disk_loses_only_old_files_that_can_be_made_again(monkeypat
 def test_the_limit_on_disk_covers_all_files_of_a_compilation(monkeypatch, tmp_path):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     pooled_compiler._compiled_apps.clear()
-    packed_description(bank(3))
+    pack_description(bank(3))
     assert [*Cache().folder.iterdir()]
     monkeypatch.setenv("GRAIL_CACHE_MB", "0")
     Cache()._evict_old_files()
@@ -108,7 +108,7 @@ def test_only_a_description_that_is_otherwise_too_large_is_folded(monkeypatch):
         monkeypatch.setattr(compression, "MAX_UNPACKED", room)
         assert (describe(app).compiled.vk == plain.compiled.vk) == is_same
     folded = describe(app).compiled
-    read = app_bytes.parse(compression.unpack(packed_description(app)), folded.bundle)
+    read = app_bytes.parse(compression.unpack(pack_description(app)), folded.bundle)
     assert [w.raw for w in app_bytes.list_execution_paths(read)] == [
         w.raw for w in app_bytes.list_execution_paths(plain)
     ]

@@ -89,11 +89,11 @@ def refusal(described: Description) -> str:
 def test_it_is_compiled_once_and_is_the_same_afterwards(compiled: list[str]) -> None:
     first = jar()
     made = pooled_compiler.describe(first)
-    travels = pooled_compiler.packed_description(first)
+    travels = pooled_compiler.pack_description(first)
     second = jar()
     found = pooled_compiler.describe(second)
     assert compiled == ["deploy", "take", "sell"]
-    assert pooled_compiler.packed_description(second) == travels
+    assert pooled_compiler.pack_description(second) == travels
     assert found.compiled.vk == made.compiled.vk
     assert found.compiled.report() == made.compiled.report()
     assert app_bytes.serialize(found) == app_bytes.serialize(made)
@@ -108,7 +108,7 @@ def test_it_is_compiled_once_and_is_the_same_afterwards(compiled: list[str]) -> 
 def test_what_comes_from_elsewhere_makes_another_app(
     compiled: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    pooled_compiler.packed_description(jar())
+    pooled_compiler.pack_description(jar())
     monkeypatch.setitem(globals(), "MOST", 6)
     found = pooled_compiler.describe(jar())
     assert compiled[3:] == ["take"]
@@ -186,7 +186,7 @@ def test_an_edit_that_changes_no_trace_is_still_watched() -> None:
             tx.require(is_small, "too much")
             self.count += helpers["step"](is_small)
 
-    pooled_compiler.packed_description(Counter)
+    pooled_compiler.pack_description(Counter)
     key = pooled_compiler._Compilation(Counter).key()
     marker = True
     assert pooled_compiler._Compilation(Counter).key() == key
@@ -242,10 +242,10 @@ def test_an_app_with_a_check_of_its_own_is_always_compiled() -> None:
 
 @pytest.mark.parametrize(("kind", "again"), [("about", 3), ("path", 1)])
 def test_a_damaged_file_is_as_good_as_none(compiled: list[str], kind: str, again: int) -> None:
-    pooled_compiler.packed_description(jar())
+    pooled_compiler.pack_description(jar())
     kept = min(Path(app_cache.Cache().folder).glob(f"*.{kind}"))
     kept.write_bytes(kept.read_bytes()[:-1])
-    pooled_compiler.packed_description(jar())
+    pooled_compiler.pack_description(jar())
     assert len(compiled) == 3 + again
     pooled_compiler.describe(jar())  # the file was written anew
     assert len(compiled) == 3 + again

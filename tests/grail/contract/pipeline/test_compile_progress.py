@@ -69,7 +69,7 @@ def test_a_notebook_sees_one_line_that_goes_away(app, monkeypatch):
 
     monkeypatch.setattr(display, "display", Line)
     monkeypatch.setitem(sys.modules, "ipykernel", sys)
-    monkeypatch.setattr(progress, "shell", object)
+    monkeypatch.setattr(progress, "get_ipython_shell", object)
     pooled_compiler.describe(app)
     [line] = lines
     assert {"text/plain": "compile App: trace put"} in line

@@ -18,7 +18,7 @@ from grail.contract.circuits.compiler import Files
 from grail.contract.compiled import app_bytes
 from grail.contract.execution import branches
 from grail.contract.pipeline import pooled_compiler
-from grail.contract.pipeline.pooled_compiler import describe, packed_description
+from grail.contract.pipeline.pooled_compiler import describe, pack_description
 from grail.errors import InvalidInput, Unsatisfied
 
 TILL = """
@@ -193,7 +193,7 @@ def test_an_edit_outside_the_constraints_counts_too(edited):
 def test_an_edit_compiles_its_action_only_and_moves_the_lines_of_the_others(
     alice, edited, compiled, where
 ):
-    packed_description(edited(TILL))
+    pack_description(edited(TILL))
     compiled.clear()
     if where == "on disk":
         pooled_compiler._compiled_apps.clear()
@@ -212,7 +212,7 @@ def test_an_edit_compiles_its_action_only_and_moves_the_lines_of_the_others(
 
 def test_a_cached_circuit_shows_no_lines_of_a_later_edit(edited):
     app = edited(TILL)
-    packed_description(app)
+    pack_description(app)
     pooled_compiler._compiled_apps.clear()
     circuit = describe(app).compiled.circuits["add"]
     app.FEE = 1

@@ -27,7 +27,7 @@ from grail.native import Ends
 from grail.protocol.attestation.verifier import NONCE_SECONDS, Measurement, Policy
 from grail.protocol.links.link import LINK_SECONDS, MAX_MESSAGE, Link, Stage
 from grail_devnet.aws.nsm_authority import Authority
-from grail_devnet.aws.nsm_module import now
+from grail_devnet.aws.nsm_module import read_system_clock
 
 
 def refused(rule: str, call, *args) -> Incorrect:
@@ -294,7 +294,7 @@ def test_A11_a_documents_time_is_looked_at_with_when_it_was_asked_for() -> None:
     assert [key for key, _ in world.dated] == [one.keys.public, two.keys.public]
     for (_, reading), answered in zip(world.dated, (107.0, 109.0), strict=True):
         assert (reading.asked, reading.answered) == (100.0, answered)
-        assert abs(reading.time - now().timestamp()) < 600
+        assert abs(reading.time - read_system_clock().timestamp()) < 600
     assert second.peer.attested.timestamp == round(world.dated[0][1].time * 1_000)
 
 
@@ -311,7 +311,7 @@ def test_A11_R18_a_document_of_another_time_gets_no_link_and_a_stranger_tells_no
 
 
 def test_A1_A4_another_root_or_image_gets_no_link() -> None:
-    other = module(Authority.draw(now()))
+    other = module(Authority.draw(read_system_clock()))
     refused("RootUnknown", shake, *pair(World(), own(module=other), own()))
     changed = module(AUTHORITY, {**PCRS, 2: bytes([5]) * 48})
     refused("PcrUnaccepted", shake, *pair(World(), own(module=changed), own()))

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from grail import native
 from grail.zk.circuit import Circuit, Field
 from grail.zk.gadgets.sha256 import sha256
-from grail.zk.r1cs import MODULUS, value_of
+from grail.zk.r1cs import MODULUS, evaluate_combination
 
 
 @cache
@@ -30,7 +30,7 @@ def check(shape, unknown):
     rest = iter(unknown)
     message = b"".join(next(rest) if each is None else each for each in shape)
     assert failed is None
-    found = b"".join(value_of(half.terms, wires).to_bytes(16) for half in digest)
+    found = b"".join(evaluate_combination(half.terms, wires).to_bytes(16) for half in digest)
     assert found == hashlib.sha256(message).digest()
 
 

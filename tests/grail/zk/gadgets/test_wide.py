@@ -15,8 +15,8 @@ from grail.zk.circuit import Circuit, Field
 from grail.zk.gadgets import signed, wide
 from grail.zk.gadgets.integers import UInt
 from grail.zk.gadgets.signed import LIMIT, SInt
-from grail.zk.location import centered
-from grail.zk.r1cs import MODULUS, value_of
+from grail.zk.location import center_field_element
+from grail.zk.r1cs import MODULUS, evaluate_combination
 
 
 def built(make, compute, widths):
@@ -31,7 +31,11 @@ def runner(circuit, outputs):
 
     def run(inputs):
         wires, failed = loaded.run(inputs)
-        return None if failed is not None else [centered(value_of(f.terms, wires)) for f in outputs]
+        return (
+            None
+            if failed is not None
+            else [center_field_element(evaluate_combination(f.terms, wires)) for f in outputs]
+        )
 
     return run
 

@@ -56,10 +56,10 @@ def link_child_vks(apps: Sequence[Description]) -> list[Description]:
 
 async def store_descriptions(session: Session, descriptions: Sequence[Description]) -> None:
     """Store bundles and descriptions, so that the wallet can hand them to the hosts."""
-    from grail.contract.pipeline.pooled_compiler import packed_description
+    from grail.contract.pipeline.pooled_compiler import pack_description
 
     for description in descriptions:
         session.ledger.learn(description.compiled.bundle)
         if session.known_apps.get_description(description.compiled.vk) is None:
-            raw = await anyio.to_thread.run_sync(packed_description, description)
+            raw = await anyio.to_thread.run_sync(pack_description, description)
             session.known_apps.save_app(description.compiled.bundle, raw)

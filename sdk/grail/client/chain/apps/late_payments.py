@@ -22,7 +22,7 @@ from grail.contract.compiled.execution_paths import Outcome
 from grail.contract.datatypes.bytes32.halves import join_field_pieces
 from grail.contract.datatypes.maps.witness import is_own_access_input
 from grail.contract.execution.plain.around import PromptPayments, walk_nested_calls
-from grail.display import amount
+from grail.display import format_amount
 from grail.display.amounts import SATS_DENOMINATION
 from grail.draft.app_call import NO_COIN, AppOnChain, Called, Planned
 from grail.draft.draft import CARRIER
@@ -50,14 +50,14 @@ def iter_call_risks(
     if planned.app.pool is None or not any(call.outcome.way.payments for call in planned.called):
         return
 
-    def format_amount(token: Asset, units: int) -> str:
+    def format_payment(token: Asset, units: int) -> str:
         unit = SATS_DENOMINATION if token is None else session.labels.denomination(token)
-        return amount(units, unit)
+        return format_amount(units, unit)
 
     users = {*arguments, script_fe(planned.sender)} - {script_fe(planned.app.script)}
     payments = [(token, units) for _, token, units in _iter_late_payments(planned)]
     trials = _ChainTrials(planned, users, plan_again)
-    yield from iter_late_payment_risks(label, payments, trials, format_amount)
+    yield from iter_late_payment_risks(label, payments, trials, format_payment)
 
 
 def _iter_late_payments(planned: Planned) -> Iterator[tuple[int, Asset, int]]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract, script_fe
-from grail.wallet.payee import scripts
+from grail.wallet.payee import map_scripts_to_names
 
 
 def index_app_owners(session: Session) -> dict[int, tuple[str, bytes | None]]:
@@ -26,5 +26,5 @@ def find_app_by_name(session: Session, name: object) -> Contract | None:
     bundle = session.ledger.bundles.get(token.vk)
     if bundle is None or not bundle.receives:
         return None
-    wallets = scripts(session.store, session.network.chain).values()
+    wallets = map_scripts_to_names(session.store, session.network.chain).values()
     return None if name.strip() in wallets else token.contract

@@ -20,7 +20,7 @@ from grail.client.guards.payees import (
 )
 from grail.contract.compiled.adapters import looks_like_adapter
 from grail.contract.datatypes.abi.types import Leaf
-from grail.display import amount
+from grail.display import format_amount
 from grail.display.amounts import SATS_DENOMINATION
 from grail.draft.app_call import AppOnChain, Called, Planned
 from grail.draft.draft import CARRIER
@@ -136,7 +136,9 @@ def check_plain_payment(session: Session, script: bytes, token: App | None, unit
     app = find_payable_apps(session.ledger).get(script)
     show = session.labels.show
     if app is not None and not _can_collect(session.ledger, app, script, token):
-        amount_text = amount(units, "sats" if token is None else session.labels.denomination(token))
+        amount_text = format_amount(
+            units, "sats" if token is None else session.labels.denomination(token)
+        )
         report_lost_payment("this wallet", show(app.token), amount_text, is_user_chosen=True)
 
 

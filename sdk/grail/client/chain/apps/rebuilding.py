@@ -171,9 +171,9 @@ async def _find_missing_vks(session: Session, contract: Contract) -> set[bytes]:
 async def store_description(session: Session, app: Description) -> None:
     """Store the description of an app that was compiled from its class, unless it is stored."""
     if session.known_apps.get_description(app.compiled.vk) is None:
-        from grail.contract.pipeline.pooled_compiler import packed_description
+        from grail.contract.pipeline.pooled_compiler import pack_description
 
-        packed = await anyio.to_thread.run_sync(packed_description, app)
+        packed = await anyio.to_thread.run_sync(pack_description, app)
         session.known_apps.save_app(app.compiled.bundle, packed)
 
 

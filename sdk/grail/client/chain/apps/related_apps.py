@@ -247,7 +247,7 @@ def rewind_to_confirmed(session: Session, app: AppOnChain) -> AppOnChain:
         outpoint != main_utxo.outpoint
         and (tx := session.ledger.ever_seen(outpoint.txid)) is not None
     ):
-        charms = block_state.charms_at(session, outpoint)
+        charms = block_state.get_output_charms(session, outpoint)
         main_utxo = replace(
             main_utxo, outpoint=outpoint, output=tx.outputs[outpoint.vout], charms=charms
         )

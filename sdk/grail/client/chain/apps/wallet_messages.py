@@ -9,7 +9,7 @@ from grail.client.async_app import AsyncDeployedApp
 from grail.errors import InvalidInput
 from grail.payments.session import Session
 from grail.protocol.charms.app import fe
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.wallet.account import Account
 
 
@@ -52,7 +52,7 @@ def require_deployed_app(wallet: SigningWallet, app: object) -> AsyncDeployedApp
         inner.session.network.id != wallet.session.network.id
     ):
         raise InvalidInput(
-            f"got {as_given(app, 60)}, expected a deployed app of this wallet's network",
+            f"got {format_input(app, 60)}, expected a deployed app of this wallet's network",
             hint="pass the result of deploy() or net.app()",
         )
     return inner

@@ -28,7 +28,7 @@ from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.protocol.charms.fact_list import Name
 from grail.user_input.quantities import SLIPPAGE
-from grail.wallet.payee import scripts
+from grail.wallet.payee import map_scripts_to_names
 
 CONSTRAINT_BUDGET = 300_000
 """The constraints of the decoys that one search rehearses. Each counts as at least
@@ -124,7 +124,9 @@ class DryRuns:
         )
 
     def _list_sender_scripts(self) -> list[bytes]:
-        return [*scripts(self._session.store, self._session.network.chain)] or [p2tr(NUMS)]
+        return [*map_scripts_to_names(self._session.store, self._session.network.chain)] or [
+            p2tr(NUMS)
+        ]
 
     def _is_quote_honored(self, hop: Hop, fill: Fill, sender: bytes) -> bool:
         market, side = hop

@@ -23,7 +23,7 @@ from grail.client.chain.exchanges.markets import (
     build_market_at,
     sign_trade_prices,
 )
-from grail.client.chain.history_reader import history
+from grail.client.chain.history_reader import read_app_history
 from grail.client.chain.metrics.chain_source import find_call_height
 from grail.client.exchanges.market import Run, list_trading_pairs
 from grail.client.exchanges.prices import PricePoint, Prices
@@ -45,7 +45,7 @@ _price_caches: WeakKeyDictionary[Session, Bounded[object, tuple[float | None]]] 
 
 async def fetch_price_history(app: AsyncDeployedApp, max_rows: int | None = None) -> Prices:
     """A price for each row of the app's history. Raises `InvalidInput` unless an exchange."""
-    return await compute_prices(app, await history(app, max_rows))
+    return await compute_prices(app, await read_app_history(app, max_rows))
 
 
 async def compute_prices(

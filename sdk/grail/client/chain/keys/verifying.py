@@ -12,7 +12,7 @@ import anyio
 
 from grail.apps.exchange.adapter import make_adapter_class
 from grail.apps.orders.rules import make_desk_class
-from grail.apps.shipped import network_apps
+from grail.apps.shipped import compile_network_apps
 from grail.client.chain.adapters import find_exchange_class
 from grail.client.chain.app_reader import AppReader
 from grail.client.chain.apps import children, known_adapters, local_trust, lookalikes, related_apps
@@ -39,7 +39,7 @@ from grail.errors import CeremonyInvalid, GrailError, Incorrect, InvalidInput, U
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.protocol.charms.bundle import Bundle
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 from grail.wallet import family
 from grail.wallet.family import FamilyMember, Role
 
@@ -50,7 +50,7 @@ async def verify_app(
     """See `Connection.verify_app`."""
     if not (isinstance(app, type) and issubclass(app, PooledApp)):
         raise InvalidInput(
-            f"got {as_given(app, 60)}, expected a class of an app",
+            f"got {format_input(app, 60)}, expected a class of an app",
             hint='pass the class itself: net.verify_app("FUND", Fund, keys="keys")',
         )
     verifier = _FamilyVerifier(app, keys)
@@ -211,8 +211,8 @@ class _FamilyVerifier:
     def _verify_matching_folders(self, app: type[MainUtxo], errors: list[str]) -> Iterator[Keys]:
         """Yield each folder that is for an app's class. Add the others' mismatches to `errors`."""
         groups: list[Sequence[CompiledApp]] = [compile_ceremony_apps([app])]
-        if groups[0][0].vk in {network_app.vk for network_app in network_apps()}:
-            groups.append(network_apps())
+        if groups[0][0].vk in {network_app.vk for network_app in compile_network_apps()}:
+            groups.append(compile_network_apps())
         for path, apps in ((path, apps) for path in self._folders for apps in groups):
             try:
                 apps = [*apps, *_compile_listed_adapters(path, apps)]  # noqa: PLW2901

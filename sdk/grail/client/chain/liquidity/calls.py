@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
 
-from grail.apps.pool.quotes import pool_port
+from grail.apps.pool.quotes import get_pool_port
 from grail.calls.open_payments import tracks_payments
 from grail.client.app_results import AppReceipt
 from grail.client.arguments.app_arguments import Arguments
@@ -68,7 +68,7 @@ from grail.payments.recovery import list_retryable
 from grail.payments.send import Payer
 from grail.protocol.charms.app import App
 from grail.user_input.basis_points import PER_WHOLE
-from grail.user_input.quantities import is_max_word, limit
+from grail.user_input.quantities import is_max_word, read_optional_limit
 from grail.wallet.account import WatchOnlyAccount
 from grail.wallet.names import Pool
 
@@ -324,7 +324,8 @@ async def send_request(
     pool, shown = split_quote(pool, request)
     options = SendOptions.read(once, fee_rate, fee_limit)
     max_fee = FeeLimit(options.fee_limit)
-    deadline, limits = limit(deadline, "blocks"), Limits.from_arguments(min_out, slippage)
+    deadline = read_optional_limit(deadline, "blocks")
+    limits = Limits.from_arguments(min_out, slippage)
     app = await open_pool(wallet, pool)
     identity = _choose_identity(wallet, app, shown or request, once)
     intent = make_intent(request.what, identity, once)
@@ -369,7 +370,7 @@ def _choose_identity(
     """Return a call's words, unless an earlier release has stored the call under its units."""
     contract = app.contract
     if isinstance(call, Request) and contract.vk in wallet.session.apps.pools:
-        units = read_old_identity(wallet.labels, pool_port(wallet.session, contract), call)
+        units = read_old_identity(wallet.labels, get_pool_port(wallet.session, contract), call)
         identity: list[object] = [bytes(contract), *(units or ())]
         if units and _has_earlier_attempt(wallet, make_intent(call.what, identity, once), once):
             return identity

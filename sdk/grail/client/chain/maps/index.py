@@ -18,7 +18,7 @@ from grail.contract.compiled.description import Description
 from grail.contract.datatypes.maps.journal import MapShape
 from grail.contract.datatypes.maps.tree import Tree
 from grail.errors import DecodeError, GrailError, Unavailable
-from grail.payments.block_state import charms_at
+from grail.payments.block_state import get_output_charms
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.protocol.charms.state import kind_of
@@ -136,7 +136,7 @@ class MapIndex:
         return [state for state in states if state is not None and kind_of(state) == 0]
 
     def _read_state(self, session: Session, coin: OutPoint) -> list[Any]:
-        state: list[Any] | None = charms_at(session, coin).get(self._contract.nft)
+        state: list[Any] | None = get_output_charms(session, coin).get(self._contract.nft)
         if state is None:
             raise self._make_missing_history_error()
         return state
@@ -149,7 +149,11 @@ class MapIndex:
             raise self._make_missing_history_error()
         spent = (txin.outpoint for txin in tx.inputs)
         return next(
-            (outpoint for outpoint in spent if kind_of(charms_at(session, outpoint).get(nft)) == 0),
+            (
+                outpoint
+                for outpoint in spent
+                if kind_of(get_output_charms(session, outpoint).get(nft)) == 0
+            ),
             None,
         )
 

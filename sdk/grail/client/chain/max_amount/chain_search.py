@@ -12,13 +12,13 @@ from grail.client.max_amount.search import find_max
 from grail.client.max_amount.trials import Effects, Trial
 from grail.client.max_amount.turns import search_in_turns
 from grail.client.results.call_moves import iter_call_moves
-from grail.display import amount
+from grail.display import format_amount
 from grail.draft.app_call import AppCall, Called, Planned, draft_app_call
 from grail.draft.draft import Purse
 from grail.errors import InsufficientFunds
 from grail.payments.coin_selection import protect_payments
 from grail.payments.session import Session
-from grail.wallet.coins import plain
+from grail.wallet.coins import list_plain_coins
 
 FEE_RESERVE = 10_000
 """The sats that "max" leaves if its call pays sats, so that a later call can pay its fee."""
@@ -108,7 +108,7 @@ def _add_waiting_units(largest: MaxAmount, funding: Purse) -> MaxAmount:
     token = largest.payment.asset
     waiting = [coin for coin in funding.waiting if coin.height is None]
     if token is None:
-        return replace(largest, waiting_units=sum(coin.sats for coin in plain(waiting)))
+        return replace(largest, waiting_units=sum(coin.sats for coin in list_plain_coins(waiting)))
     return replace(largest, waiting_units=sum(coin.units(token) for coin in waiting))
 
 
@@ -134,10 +134,11 @@ def _check_fee_reserve(planned: Planned, funding: Purse) -> None:
         for index, output in enumerate(built.tx.outputs)
         if output.script == funding.keep_at and index not in with_charms
     )
-    remaining = sum(coin.sats for coin in plain(unspent)) + sum(change)
+    remaining = sum(coin.sats for coin in list_plain_coins(unspent)) + sum(change)
     if remaining < (reserve := max(FEE_RESERVE, 2 * built.fee)):
         raise InsufficientFunds(
-            f'the call would leave {amount(remaining)}, and "max" keeps {reserve:,} for later fees',
+            f"the call would leave {format_amount(remaining)}, "
+            f'and "max" keeps {reserve:,} for later fees',
             hint="get more sats, or pass a number",
             missing=reserve - remaining,
         )

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from grail.bitcoin.tx import Tx
-from grail.payments.block_state import charms_at
+from grail.payments.block_state import get_output_charms
 from grail.payments.operation import get_idempotency_key
 from grail.payments.recovery import list_retryable
 from grail.payments.send import Payer
@@ -45,7 +45,9 @@ def find_earlier_amount(
 
 def _is_own_token_coin(session: Session, at: OutPoint, script: bytes, token: App) -> bool:
     output = find_output(at, session.ledger)
-    return output is not None and output.script == script and token in charms_at(session, at)
+    return (
+        output is not None and output.script == script and token in get_output_charms(session, at)
+    )
 
 
 def _count_given_units(
@@ -54,7 +56,7 @@ def _count_given_units(
     """Return the units that a transaction takes from the wallet, not counting what it buys back."""
     if (tx_spell := spell.readable(tx)) is None:
         return 0
-    spent = sum(units(charms_at(session, at), token) for at in own_inputs)
+    spent = sum(units(get_output_charms(session, at), token) for at in own_inputs)
     outputs = zip(tx.outputs, tx_spell.outs, strict=False)
     change = sum(units(charms, token) for output, charms in outputs if output.script == script)
     # A circular swap pays its proceeds like change, so only its first pool shows what it has sold.
@@ -62,7 +64,7 @@ def _count_given_units(
     for created in tx_spell.outs:
         gains[_get_nfts(created)] += units(created, token)
     for txin in tx.inputs:
-        charms = charms_at(session, txin.outpoint)
+        charms = get_output_charms(session, txin.outpoint)
         gains[_get_nfts(charms)] -= units(charms, token)
     largest_gain = max((gain for nfts, gain in gains.items() if nfts), default=0)
     return max(spent - change, largest_gain, 0)

@@ -10,18 +10,18 @@ from grail.client.chain.max_amount.map_entries import list_map_entries
 from grail.client.chain.max_amount.whole_balance import WholeBalance
 from grail.client.chain.money_elsewhere import MoneyOwner, list_money_elsewhere
 from grail.client.max_amount.remainders import describe_stranded
-from grail.display import amount
+from grail.display import format_amount
 from grail.display.key_figures import abbreviate_id, abbreviate_token
 from grail.draft.assembled import Assembled, Context
 from grail.draft.draft import Draft, Purse
-from grail.draft.fee_limit import FeeLimit, at_rate
+from grail.draft.fee_limit import FeeLimit, build_at_rate
 from grail.errors import InsufficientFunds, InvalidInput
 from grail.payments.operation import CoinPolicy, Operation, make_intent
-from grail.runtime.web_wording import advice
+from grail.runtime.web_wording import add_web_wording
 from grail.user_input.quantities import MAX
-from grail.wallet.coins import INPUT_VSIZE, MOST_COINS, Coin, plain
+from grail.wallet.coins import INPUT_VSIZE, MOST_COINS, Coin, list_plain_coins
 
-_MERGE_HINT = advice(
+_MERGE_HINT = add_web_wording(
     "merge the coins with wallet.merge(), or `grail merge`",
     web="merge the coins by paying that amount to your own address",
 )
@@ -34,12 +34,16 @@ def draft_sweep(context: Context, coins: Sequence[Coin], funding: Purse, payee: 
     """
     required = {coin.outpoint for coin in funding.first}
     input_fee = INPUT_VSIZE * funding.rate
-    inputs = [coin for coin in plain(coins) if coin.sats > input_fee or coin.outpoint in required]
+    inputs = [
+        coin
+        for coin in list_plain_coins(coins)
+        if coin.sats > input_fee or coin.outpoint in required
+    ]
     if len(inputs) > MOST_COINS:
         part = sum(coin.sats - input_fee for coin in inputs[: MOST_COINS // 2])
         raise InvalidInput(
             f'"max" takes {len(inputs):,} coins, but a transaction has room for {MOST_COINS:,}',
-            hint=f'nothing was paid. Pay {amount(part)} first, and then try "max" again; '
+            hint=f'nothing was paid. Pay {format_amount(part)} first, and then try "max" again; '
             f"or {_MERGE_HINT}",
         )
     total = sum(coin.sats for coin in inputs)
@@ -48,7 +52,7 @@ def draft_sweep(context: Context, coins: Sequence[Coin], funding: Purse, payee: 
         if total - fee < (dust := dust_limit(payee)):
             raise InsufficientFunds(
                 f"after the fee at {funding.rate} sat/vB, the wallet's "
-                f"{amount(sum(coin.sats for coin in coins))} leave less than the smallest "
+                f"{format_amount(sum(coin.sats for coin in coins))} leave less than the smallest "
                 f"payment of {dust:,}",
                 hint="add sats to the wallet, or wait for lower fee rates",
                 missing=dust + fee - total,
@@ -58,7 +62,7 @@ def draft_sweep(context: Context, coins: Sequence[Coin], funding: Purse, payee: 
         draft.pay(payee, total - fee)
         return draft.assemble()
 
-    return at_rate(build, funding.rate, funding.below)
+    return build_at_rate(build, funding.rate, funding.below)
 
 
 async def plan_sweep(
@@ -100,6 +104,6 @@ async def _list_other_holdings(wallet: MoneyOwner) -> list[str]:
     holdings = wallet.get_known_balance()
     for tokens in (holdings.balance.tokens, holdings.dropped.tokens, holdings.unchecked):
         for token in sorted(tokens, key=labels.show):
-            texts.append(amount(tokens[token], abbreviate_token(labels.denomination(token))))
+            texts.append(format_amount(tokens[token], abbreviate_token(labels.denomination(token))))
     texts += (f"an NFT of {abbreviate_id(labels.show(app))}" for app in holdings.balance.nfts)
     return texts

@@ -15,7 +15,7 @@ from grail.client.max_amount.remainders import (
     describe_remainder,
     make_empty_error,
 )
-from grail.display import amount
+from grail.display import format_amount
 from grail.display.amounts import SATS_DENOMINATION
 from grail.display.key_figures import abbreviate_token
 from grail.draft.draft import Purse
@@ -121,8 +121,9 @@ class WholeBalance:
         except LimitMissed as error:
             if self._count_units(self._select_funding().coins) > self.initial_units:
                 error.hint = (
-                    f'"max" stands for {amount(self.initial_units, self._token)}, as in the first '
-                    f"attempt of this call. To pay more, write the number. Otherwise, {error.hint}"
+                    f'"max" stands for {format_amount(self.initial_units, self._token)}, '
+                    "as in the first attempt of this call. To pay more, write the number. "
+                    f"Otherwise, {error.hint}"
                 )
             raise
 

@@ -16,7 +16,7 @@ from grail.client.metrics.evaluator import Evaluator
 from grail.client.metrics.moments import NOW, Moment, read_call_prices, read_prices
 from grail.client.metrics.program import MetricProgram
 from grail.client.metrics.specs import Subject
-from grail.contract.app_class.utxo_classes import fields_of
+from grail.contract.app_class.utxo_classes import get_fields
 from grail.contract.execution.debug.chain_context import (
     read_call_context,
     read_main_utxo,
@@ -63,7 +63,7 @@ def _find_shipped_class(app: AppReader) -> PlainApp | None:
     from grail.contract.shipped_cache import load_or_compile
 
     bank = import_module("grail.apps.lending.bank").Bank  # it imports `grail`, as users' apps do
-    has_same_fields = list(fields_of(bank)) == list(dict(app.description.main_utxo.fields))
+    has_same_fields = list(get_fields(bank)) == list(dict(app.description.main_utxo.fields))
     if not has_same_fields or load_or_compile(bank)[0].vk != app.contract.vk:
         return None
     return cast("PlainApp | None", app.with_class(bank).python)

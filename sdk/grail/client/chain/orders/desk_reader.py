@@ -19,9 +19,9 @@ from grail.draft.app_call import AppOnChain
 from grail.draft.draft import CARRIER
 from grail.draft.escrow import TERMS_PREFIX, Terms
 from grail.errors import InvalidInput
-from grail.payments.block_state import charms_at
+from grail.payments.block_state import get_output_charms
 from grail.payments.desk_choice import make_inverted_price_path
-from grail.payments.receipt import Receipt, txid_of
+from grail.payments.receipt import Receipt, resolve_txid
 from grail.payments.session import Session
 from grail.protocol.charms.app import script_fe
 from grail.types import OutPoint, Txid
@@ -171,7 +171,7 @@ class ChainDeskReader(DeskReader):
             outpoint,
             views.owner(script_fe(terms.owner_script)),
             terms.numbers,
-            charms_at(self._session, outpoint),
+            get_output_charms(self._session, outpoint),
             tip=sats - CARRIER,
             take_back_at=None if height is None else height + terms.delay,
             funding=None if tx is None else tx.inputs[0].outpoint,
@@ -202,7 +202,7 @@ def _read_handle(order: Any) -> OutPoint | Txid:
     handle = getattr(order, "handle", order)
     if isinstance(handle, str) and ":" in handle:
         return OutPoint.from_text(handle)
-    return handle if isinstance(handle, OutPoint) else txid_of(handle)
+    return handle if isinstance(handle, OutPoint) else resolve_txid(handle)
 
 
 def find_live_version(session: Session, txid: Txid) -> Tx | None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import cast
 
-from grail.client.app_coins import serial_of
+from grail.client.app_coins import get_kind_and_serial
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.app_reader import AppReader
 from grail.client.chain.apps.related_apps import rewind_to_confirmed
@@ -69,7 +69,7 @@ class _AfterSteps(AsyncDeployedApp):
         if self._steps.has_made(seen):
             return
         views = self.views(self.now())
-        serial = serial_of(views.of(current))
+        serial = get_kind_and_serial(views.of(current))
         coins_before = self._before._find_guarded_coins(serial[0])  # noqa: SLF001 -- a base class
-        originals = (coin for coin in coins_before if serial_of(views.of(coin)) == serial)
+        originals = (coin for coin in coins_before if get_kind_and_serial(views.of(coin)) == serial)
         super()._check_coin_unchanged(seen, next(originals, current))

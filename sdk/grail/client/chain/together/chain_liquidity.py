@@ -27,7 +27,7 @@ from grail.client.together.linked import Source
 from grail.client.together.liquidity_steps import LiquidityStep
 from grail.draft.app_call import Planned
 from grail.errors import GrailError
-from grail.payments.block_state import charms_at
+from grail.payments.block_state import get_output_charms
 from grail.payments.send import Payer
 from grail.wallet.coins import Coin
 
@@ -92,7 +92,9 @@ class ChainLiquidityStep:
         spent = find_spent_coins(session, tx).values()
         paid = sum(coin.units(token) for coin in spent if coin.output.script == self._script)
         received = sum(
-            Coin(outpoint := tx.outpoint(vout), output, charms_at(session, outpoint)).units(token)
+            Coin(outpoint := tx.outpoint(vout), output, get_output_charms(session, outpoint)).units(
+                token
+            )
             for vout, output in enumerate(tx.outputs)
             if output.script == self._script
         )

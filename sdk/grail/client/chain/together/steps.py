@@ -34,7 +34,7 @@ from grail.client.guards.trade_limits import (
     CALL_AGAIN_HINT,
     NEXT_BLOCK_HINT,
     Quoted,
-    stale,
+    make_stale_error,
 )
 from grail.client.metrics.changes import attach_metric_changes
 from grail.client.together.checks import NO_CREDIT_HINT, OWN_OUTPUT_HINT, evaluate_links
@@ -53,7 +53,7 @@ from grail.client.together.receipts import (
     StepReceipt,
     TogetherReceipt,
     add_carrier_sats,
-    total,
+    sum_by_token,
 )
 from grail.client.together.stages import (
     StepReach,
@@ -79,7 +79,7 @@ from grail.payments.send import Payer, send
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract, script_fe
 from grail.protocol.charms.stages import TxStage
-from grail.wallet.coins import add_shortfall_hint, plain
+from grail.wallet.coins import add_shortfall_hint, list_plain_coins
 from grail.wallet.named_values import Gets
 
 _PREVIEW_STEPS_HINT = "accept the new value by t.preview() after the last step, or --preview"
@@ -169,7 +169,7 @@ def plan_steps_on_credit(
     may_deploy = any(step.method.has_requests for step in steps)
     first_input = None
     if may_deploy:
-        coins = plain(session.purse(funding.keep_at).coins)
+        coins = list_plain_coins(session.purse(funding.keep_at).coins)
         first_input = next(iter(exclude_at_risk(session, coins) or coins), None)
 
     def read_step_output(source: Source) -> int:
@@ -292,7 +292,9 @@ def plan_funded_transaction(wallet: Payer, steps: Sequence[Step], funding: Purse
         if not lost_ids.isdisjoint(candidate.arguments.flatten().values())
     ):
         message = f"{step.app.name} {step.method.name} refers to a new app, whose id has changed"
-        raise stale(message, "another id", "the id of its step", "run the same block again")
+        raise make_stale_error(
+            message, "another id", "the id of its step", "run the same block again"
+        )
     return plans
 
 
@@ -579,7 +581,7 @@ class StepSender:
             step = StepReceipt(app.name, action, Gets(gets, labels), **details)
             steps.append(attach_metric_changes(step, changes))
         receipt_fields = {name: getattr(receipt, name) for name in Receipt.__dataclass_fields__}
-        gets = Gets(total(step.gets for step in steps), labels)
+        gets = Gets(sum_by_token(step.gets for step in steps), labels)
         return TogetherReceipt(**receipt_fields, gets=gets, steps=tuple(steps))
 
     def _read_step_details(

@@ -14,7 +14,7 @@ from grail.contract.compiled.execution_paths import FailingPath
 from grail.contract.reflection.source_text import read_line
 from grail.errors import Unsatisfied
 from grail.storage.store import APPS, Store
-from grail.zk.location import place
+from grail.zk.location import format_location
 
 
 def store_rule_lines(store: Store, description: Description) -> None:
@@ -59,4 +59,4 @@ def _make_path_key(method: str, branches: tuple[bool, ...]) -> str:
 
 def _format_source_line(file: str, line: int) -> str:
     text = read_line(file, line)
-    return f"{place(file, line)}: {text}" if text else ""
+    return f"{format_location(file, line)}: {text}" if text else ""

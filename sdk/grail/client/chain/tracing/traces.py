@@ -21,7 +21,7 @@ from grail.contract.execution.debug.trace import (
 )
 from grail.display.amounts import Denomination
 from grail.errors import InvalidInput
-from grail.payments.receipt import txid_of
+from grail.payments.receipt import resolve_txid
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.types import Txid
@@ -52,7 +52,7 @@ async def build_trace(session: Session, subject: Any = None) -> Trace:
         return Trace(calls=[trace for call in calls for trace in _iter_call_traces(session, call)])
     if subject is None and not session.receipts:
         raise InvalidInput("this connection has sent nothing", hint="pass a receipt or a txid")
-    txid = session.receipts[-1].txid if subject is None else txid_of(subject)
+    txid = session.receipts[-1].txid if subject is None else resolve_txid(subject)
     if not (traces := await trace_transaction(session, txid)):
         raise make_no_trace_error(f"transaction {txid}")
     return Trace(calls=traces)

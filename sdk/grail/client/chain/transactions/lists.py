@@ -12,12 +12,12 @@ from grail.client.chain.stolen_funds import has_stolen_deposit
 from grail.client.chain.transactions.summaries import NamedFlows, compute_fee, describe_transaction
 from grail.client.transactions.listing import BlockTransactions, ListedTransaction, Transactions
 from grail.errors import Unavailable, WrongArguments
-from grail.payments.block_state import charms_at
+from grail.payments.block_state import get_output_charms
 from grail.payments.session import Session
 from grail.protocol.charms.app import TOKEN
 from grail.types import OutPoint
-from grail.user_input.quantities import whole
-from grail.user_input.short_repr import as_given
+from grail.user_input.quantities import read_integer
+from grail.user_input.short_repr import format_input
 from grail.wallet.ledger import Ledger
 from grail.wallet.named_values import Gets
 
@@ -34,12 +34,12 @@ async def list_block(session: Session, height: int | None) -> BlockTransactions:
     """Return all transactions of a block, by default of the newest. Raises `InvalidInput`."""
     if not isinstance(height, Number | None):
         raise WrongArguments(
-            f"got {as_given(height, 80)}, expected a block's height",
+            f"got {format_input(height, 80)}, expected a block's height",
             hint="write net.block(130), or net.block() for the latest block",
         )
     await session.refresh()
     ledger = session.ledger
-    height = ledger.height if height is None else whole(height, "blocks")
+    height = ledger.height if height is None else read_integer(height, "blocks")
     block_hash, txids = ledger.block(height)
     if ledger.selective:  # it has skipped third parties' plain payments
         [(current_hash, txs)] = await session.node.blocks(height, height)
@@ -92,7 +92,7 @@ def _sum_balance_change(session: Session, tx: Tx, script: bytes) -> Gets:
     change = Counter[str]()
     for sign, outpoint, sats in _iter_own_coins(session.ledger, tx, script):
         change["sats"] += sign * sats
-        for token, units in charms_at(session, outpoint).items():
+        for token, units in get_output_charms(session, outpoint).items():
             if token.tag == TOKEN:
                 change[session.labels.show(token)] += sign * units
     return Gets({name: units for name, units in change.items() if units}, session.labels)

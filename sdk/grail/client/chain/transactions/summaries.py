@@ -11,13 +11,22 @@ from grail.client.chain.apps.past_calls import find_callers
 from grail.client.chain.stolen_funds import describe_theft
 from grail.client.chain.tracing.from_chain import list_actions_in_stage
 from grail.client.deposits import Terms
-from grail.display import amount
+from grail.display import format_amount
 from grail.display.key_figures import abbreviate_id
 from grail.display.transfers import CREATED, DESTROYED
 from grail.draft import escrow
 from grail.draft.draft import CARRIER
 from grail.errors import GrailError
-from grail.payments.flow import DEPOSIT, ORDER, VAULT, Flow, Outputs, Part, flow_of, format_senders
+from grail.payments.flow import (
+    DEPOSIT,
+    ORDER,
+    VAULT,
+    Flow,
+    Outputs,
+    Part,
+    build_flow,
+    format_senders,
+)
 from grail.payments.records import CANCELLATION
 from grail.payments.session import Session
 from grail.protocol.charms.history import COINBASE
@@ -52,7 +61,7 @@ class NamedFlows:
         """Return a transaction's flow, or None if the ledger lacks one of its inputs."""
         ledger = self._session.ledger
         labels = self._session.labels
-        flow = flow_of(tx, ledger, labels, outputs=self._outputs)
+        flow = build_flow(tx, ledger, labels, outputs=self._outputs)
         if flow is None or not self._has_unnamed_party(flow):
             return flow
         new_files = self._find_depositor_files(flow) - self._searched_files
@@ -62,7 +71,7 @@ class NamedFlows:
         if not new_files:
             return flow
         # The labels now know these wallets' deposits, so the flow may get further names.
-        return flow_of(tx, ledger, labels, outputs=self._outputs)
+        return build_flow(tx, ledger, labels, outputs=self._outputs)
 
     def _find_depositor_files(self, flow: Flow) -> set[str]:
         """Return the files of the wallets that may own a deposit in this transaction."""
@@ -99,7 +108,7 @@ def describe_transaction(session: Session, tx: Tx, flow: Flow | None) -> tuple[s
     Amounts have the flow's units.
     """
     if tx.inputs[0].outpoint == COINBASE:
-        reward = amount(sum(output.sats for output in tx.outputs))
+        reward = format_amount(sum(output.sats for output in tx.outputs))
         return "Reward", f"{reward} to the miner of a block"
     if flow is None:
         return "Transaction", "unknown inputs"
@@ -127,7 +136,7 @@ def _find_placed_order(tx: Tx, flow: Flow) -> Part | None:
 
 
 def _format_order(order: Part) -> str:
-    tip = [amount(order.sats - CARRIER)] if order.sats > CARRIER else []
+    tip = [format_amount(order.sats - CARRIER)] if order.sats > CARRIER else []
     return " and ".join([*order.charmed, *tip])
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NoReturn
 
-from grail.contract.language.running import misused
+from grail.contract.language.running import raise_misuse
 from grail.errors import InvalidInput
 
 UNNAMED_PAYMENT = "this payment is in a token that no coin of the call names"
@@ -42,7 +42,7 @@ def make_escrow_error(action: str) -> InvalidInput:
 
 def reject_ambiguous_keys() -> NoReturn:
     """Raise `InvalidInput` for a dict of tokens that may be equal."""
-    misused(
+    raise_misuse(
         "two keys of this dict may be the same token, in which case one amount would be lost",
         "open the coin with one token, then call tx.pay_in(token, amount, to=coin)",
     )

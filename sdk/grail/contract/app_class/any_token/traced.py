@@ -16,7 +16,7 @@ from typing import Any
 
 from grail.contract.app_class.any_token import rejections
 from grail.contract.app_class.layout import Layout
-from grail.contract.app_class.utxo_classes import Held, fields_of, get_stored_value, units_of
+from grail.contract.app_class.utxo_classes import Held, get_coin_units, get_fields, get_stored_value
 from grail.contract.datatypes.declarations.app_values import AppId
 from grail.contract.datatypes.declarations.chosen_tokens import Chosen, Units
 from grail.contract.datatypes.values import Number, Token, mark_used
@@ -27,7 +27,7 @@ from grail.runtime.code_origin import (
     find_origin,
 )
 from grail.zk import location
-from grail.zk.circuit import Field, circuit_of, enforce_zero
+from grail.zk.circuit import Field, enforce_zero, find_circuit
 from grail.zk.gadgets.bits import Bool, equal
 from grail.zk.gadgets.integers import UInt, select_uint
 
@@ -69,7 +69,7 @@ class AnyToken(Chosen):
                 balance = select_uint(self.equals(other), amount.uint, previous.uint)
                 units.others[other] = Number(balance)
         units.others[self] = Number(amount.uint)
-        units.lines[self] = location.app_line()
+        units.lines[self] = location.find_app_line()
 
 
 class AnyTokens:
@@ -156,9 +156,9 @@ class AnyTokens:
             self.named[ref] = token
             name = f"{token.value.name} in the {type(coin).__name__.lower()}"
             balance = get_fact(Name.UNITS, IN, kind, j, ref).named(name)
-            units_of(coin).others[token] = Number.read(balance)
+            get_coin_units(coin).others[token] = Number.read(balance)
         # A copy, because the method goes on to change the coin's balances.
-        self._taken.append(dict(units_of(coin).others))
+        self._taken.append(dict(get_coin_units(coin).others))
 
     def iter_sender_amounts(
         self, live: Iterable[Held], paid: Iterable[Units]
@@ -177,7 +177,7 @@ class AnyTokens:
     def _compute_coin_balances(self, coin: Held) -> dict[AnyToken, Number]:
         """Return a coin's balance of each token that its fields name."""
         tokens = self._get_coin_tokens(coin).values()
-        return {token: Number(token.get_other_balance(units_of(coin))) for token in tokens}
+        return {token: Number(token.get_other_balance(get_coin_units(coin))) for token in tokens}
 
     def finish(
         self,
@@ -217,7 +217,7 @@ class AnyTokens:
             )
 
     def _constrain_final_balances(self, coin: Held) -> None:
-        units = units_of(coin)
+        units = get_coin_units(coin)
         coin_tokens = list(dict.fromkeys(self._get_coin_tokens(coin).values()))
         holder = rejections.format_holder(type(coin).__name__, is_main_utxo=coin is self._pool())
         lines = list(units.lines.values())
@@ -251,7 +251,7 @@ class AnyTokens:
             return
         values = [candidate.value for candidate in dict.fromkeys(allowed)]
         values += [candidate.field for candidate in self._list_app_tokens()]
-        circuit = circuit_of(amount.field, token.value, *values)
+        circuit = find_circuit(amount.field, token.value, *values)
         with nullcontext() if circuit is None else circuit.statement_at(line, message):
             # The product is 0 exactly if the amount is 0 or the token equals one of the values.
             product = amount.field
@@ -328,14 +328,14 @@ def is_same_token(left: Field, right: Field) -> Bool:
 
 
 def _get_token_fields(coin: Held) -> dict[int, Token]:
-    fields = enumerate(fields_of(type(coin)).items())
+    fields = enumerate(get_fields(type(coin)).items())
     return {
         index: get_stored_value(coin, name) for index, (name, type_) in fields if type_ is Token
     }
 
 
 def _get_app_value_tokens(main_utxo: Held) -> dict[int, Token]:
-    fields = enumerate(fields_of(type(main_utxo)).items())
+    fields = enumerate(get_fields(type(main_utxo)).items())
     return {
         index: vars(main_utxo)[name].token
         for index, (name, type_) in fields
@@ -353,4 +353,4 @@ def _reject_unnamed_token(message: str, line: SourceLine) -> None:
             "omit to=, and the sender gets it. To pay another owner, a field must name the token: "
             "declare one, or take or open a guarded coin that has it"
         )
-    raise InvalidInput(f"{location.place(*line)}: {message}", hint=hint)
+    raise InvalidInput(f"{location.format_location(*line)}: {message}", hint=hint)

@@ -17,17 +17,17 @@ from grail.contract.app_class.interfaces.signatures import (
     get_action_signature,
 )
 from grail.contract.app_class.other_apps.rules import Pending, bind_arguments, reject_unknown_child
-from grail.contract.app_class.parameters import parameters
+from grail.contract.app_class.parameters import iter_parameters
 from grail.contract.app_class.utxo_classes import (
     MainUtxo,
-    defaults_of,
-    fields_of,
     get_app_fields,
-    several_of,
+    get_field_defaults,
+    get_fields,
+    get_list_fields,
 )
 from grail.contract.datatypes.field_classes import FIELD_CLASSES
-from grail.contract.language.public_names import described
-from grail.contract.language.running import misused
+from grail.contract.language.public_names import describe_app_value
+from grail.contract.language.running import raise_misuse
 from grail.zk import location
 
 TAKES_MORE = "{} takes more than pay= allows"
@@ -61,7 +61,7 @@ class Invoking(Pending):
         signature = get_action_signature(declared, name)
         arguments = bind_arguments(declared, name, args, kwargs)
         values = {parameter: value for parameter, (_, value) in arguments.items()}
-        return cls(declared.__name__, name, values, location.app_line(), app, signature)
+        return cls(declared.__name__, name, values, location.find_app_line(), app, signature)
 
 
 class TransferBound(NamedTuple):
@@ -101,8 +101,8 @@ def read_bounds(pay: object, get: object) -> list[TransferBound]:
     limits = []
     for name, amounts in (("pay", pay), ("get", get)):
         if amounts is not None and not isinstance(amounts, Mapping):
-            misused(
-                f"{name}= got {described(amounts)}, expected amounts by token",
+            raise_misuse(
+                f"{name}= got {describe_app_value(amounts)}, expected amounts by token",
                 f"write {name}={{self.usd: amount}}",
             )
         for token, amount in (amounts or {}).items():
@@ -128,29 +128,29 @@ def bind_deploy_arguments(
     initial_values = given_to(child) if isinstance(child, MainUtxo) else {}
     for name, value in initial_values.items():
         if arguments.setdefault(name, value) is not value:
-            misused(f"{label}: {name} is given twice", "pass it once")
-    for name, list_field in several_of(app).items():
+            raise_misuse(f"{label}: {name} is given twice", "pass it once")
+    for name, list_field in get_list_fields(app).items():
         if name in arguments:
             arguments |= list_field.map_to_field_names(arguments.pop(name))
-    fields = {n: type_ for n, type_ in fields_of(app).items() if n not in defaults_of(app)}
+    fields = {n: type_ for n, type_ in get_fields(app).items() if n not in get_field_defaults(app)}
     hints, defaults = _inspect_start(cast(type, app), app.start)
     start_types = {}
     for name, hint in hints:
         if hint not in FIELD_CLASSES:
-            misused(
+            raise_misuse(
                 f"{app.__name__}.start takes {name}, which a factory cannot pass",
                 "let `start` take single values, such as U64, Owner or Token",
             )
         start_types[name] = FIELD_CLASSES[hint]
     required = fields | start_types
     arguments = defaults | arguments
-    if fixed := sorted((arguments.keys() - required.keys()) & defaults_of(app).keys()):
-        misused(
+    if fixed := sorted((arguments.keys() - required.keys()) & get_field_defaults(app).keys()):
+        raise_misuse(
             f"{label}: {fixed[0]} already has an initial value in the class",
             f"omit it here, or declare {app.__name__}.{fixed[0]} without a value",
         )
     if mismatched := sorted(required.keys() ^ arguments.keys()):
-        misused(
+        raise_misuse(
             f"{label}: {', '.join(mismatched)} missing or unknown",
             f"pass: {', '.join(required)}",
         )
@@ -170,7 +170,7 @@ def _inspect_start(app: Any, start: Any) -> tuple[Sequence[tuple[str, Any]], dic
         for parameter in declared
         if parameter.default is not parameter.empty
     }
-    return list(parameters(start, app)), defaults
+    return list(iter_parameters(start, app)), defaults
 
 
 def _get_fixed_app_token(label: str, expected_class: type, value: Any) -> object:
@@ -182,7 +182,7 @@ def _get_fixed_app_token(label: str, expected_class: type, value: Any) -> object
 
 
 def _reject_unfixed_app(label: str, expected_class: type) -> NoReturn:
-    misused(
+    raise_misuse(
         f"{label} needs an app of exactly the class {expected_class.__name__}",
         f"give the factory a field of the type {expected_class.__name__}, and pass that field",
     )

@@ -13,10 +13,10 @@ from grail.contract.app_class.utxo_classes import (
     get_app_fields,
     get_app_lists,
     get_own_tokens,
-    view_methods_of,
+    get_view_methods,
 )
 from grail.contract.datatypes.declarations.methods import find_property_getter
-from grail.contract.language.running import misused
+from grail.contract.language.running import raise_misuse
 from grail.contract.reflection.instructions import summarize_bytecode
 
 WRONG_THIRD_APP = "the app that is read has a {} that no field of this app names"
@@ -50,14 +50,14 @@ def list_third_app_fields(reader: type[MainUtxo]) -> list[ThirdAppField]:
 def _may_view(app: type[MainUtxo], field: str) -> bool:
     """Return whether the code of an app's views and properties names one of its app fields."""
     properties = (name for name in dir(app) if find_property_getter(app, name))
-    functions = collect_app_code(app).find_called_functions(*view_methods_of(app), *properties)
+    functions = collect_app_code(app).find_called_functions(*get_view_methods(app), *properties)
     names = {field, *(name for name, items in get_app_lists(app).items() if field in items)}
     return any(names.intersection(summarize_bytecode(each.__code__).names) for each in functions)
 
 
 def reject_missing_third_app(reader: type, field: str, app: type) -> NoReturn:
     """Raise `InvalidInput` if a view reads a third app, for which its reader has no field."""
-    misused(
+    raise_misuse(
         f"this view reads {field}, so {reader.__name__} needs a field for that app too",
         f"declare `{field}: {app.__name__}` in {reader.__name__}, and pass the same app",
     )

@@ -9,7 +9,7 @@ from functools import lru_cache
 from types import FunctionType
 
 from grail.contract.app_class.layout import Layout
-from grail.contract.app_class.utxo_classes import MainUtxo, attributes_of
+from grail.contract.app_class.utxo_classes import MainUtxo, get_class_attributes
 from grail.contract.audit.vacuity.names import find_reachable_values
 from grail.contract.checks.ignored_code import find_lost_decorators
 from grail.contract.datatypes.declarations.methods import is_invariant
@@ -17,7 +17,7 @@ from grail.contract.language.doubts import Doubt
 from grail.contract.reflection import source
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.contract.reflection.source_match import get_first_line, parse_text
-from grail.contract.reflection.source_text import text_of
+from grail.contract.reflection.source_text import read_source_text
 
 
 def find_ignored_invariants(layout: Layout) -> Iterator[Doubt]:
@@ -46,7 +46,7 @@ def _find_called_names(app: type, invariants: object) -> set[str]:
 def _find_in_other_classes(layout: Layout) -> Iterator[Doubt]:
     """Find the invariants of coins, orders and records that no invariant of the app calls."""
     app = layout.app
-    members = list(attributes_of(app).values())
+    members = list(get_class_attributes(app).values())
     called = _find_called_names(app, list(filter(is_invariant, members)))
     records = [getattr(form, "RECORD", None) for form in layout.forms]
     for owner in (*members, *records):
@@ -64,7 +64,7 @@ def _find_in_other_classes(layout: Layout) -> Iterator[Doubt]:
 
 def _find_hidden_by_siblings(app: type[MainUtxo]) -> Iterator[Doubt]:
     """Find invariants of one name in unrelated bases. A subclass overrides on purpose."""
-    for name, member in attributes_of(app).items():
+    for name, member in get_class_attributes(app).items():
         first, *later = [base for base in app.__mro__ if name in vars(base)]
         for base in later:
             hidden = source.unwrap_function(vars(base)[name])
@@ -84,7 +84,7 @@ def _find_redefined(method: FunctionType) -> Iterator[Doubt]:
     if not isinstance(function, FunctionType):
         return
     file, line = source.locate_function(function)
-    text = text_of(function.__code__, function.__globals__)
+    text = read_source_text(function.__code__, function.__globals__)
     for earlier in _index_redefinitions(text).get(line, ()):
         marks = [ast.unparse(decorator) for decorator in earlier.decorator_list]
         has_mark = any(mark.rpartition(".")[2] == "invariant" for mark in marks)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from copy import copy
 from typing import NamedTuple
 
-from grail.contract.app_class.utxo_classes import actions_of
+from grail.contract.app_class.utxo_classes import get_actions
 from grail.contract.audit.invariant import Invariant, Step
 from grail.contract.audit.named_values import NamedId
 from grail.contract.audit.simulation import AuditChain
@@ -56,7 +56,7 @@ def is_broken_by_start(
 
 def has_minting_action(chain: AuditChain) -> bool:
     """Return whether an action's code mints. At a deploy, a simulation has seen no call yet."""
-    functions = chain.layout.code.find_called_functions(*actions_of(chain.app))
+    functions = chain.layout.code.find_called_functions(*get_actions(chain.app))
     paths = (path for each in functions for path in summarize_bytecode(each.__code__).paths)
     # `tx.mint` makes shares, but `self.receipt.mint` makes another token.
     return any(len(path) == 2 and path[1] in _MINTING_METHODS for path in paths)

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Mapping
 from functools import cached_property
 from typing import Any
 
-from grail.contract.app_class.utxo_classes import actions_of
+from grail.contract.app_class.utxo_classes import get_actions
 from grail.contract.audit.circuits import Circuits
 from grail.contract.audit.evaluation.evaluator import InvariantEvaluator
 from grail.contract.audit.evaluation.operands import OperandChecker
@@ -81,7 +81,7 @@ class InvariantMonitor:
     def _actions(self) -> set[str]:
         """The app's actions, and those of its bases that it has removed on purpose."""
         members = (item for base in self._app.__mro__ for item in vars(base).items())
-        return {*actions_of(self._app), *(name for name, member in members if is_action(member))}
+        return {*get_actions(self._app), *(name for name, member in members if is_action(member))}
 
     @cached_property
     def _events(self) -> set[str]:
@@ -89,7 +89,7 @@ class InvariantMonitor:
 
     def _find_unknown_names(self, used: UsedNames) -> Iterator[tuple[str, str]]:
         for action in used.find_unknown_actions(self._actions):
-            hint = f"name one of its actions: {', '.join(actions_of(self._app))}"
+            hint = f"name one of its actions: {', '.join(get_actions(self._app))}"
             if action in {"start", "deploy"}:
                 hint = "deployment is not a step; check the condition in every state, or in `start`"
             yield f"{self._app.__name__} has no action {action!r}", hint

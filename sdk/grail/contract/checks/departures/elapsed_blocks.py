@@ -6,7 +6,7 @@ import ast
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from typing import Any
 
-from grail.contract.app_class.utxo_classes import fields_of, maps_of
+from grail.contract.app_class.utxo_classes import get_fields, get_maps
 from grail.contract.checks.departures.operations import (
     Invocation,
     Opcode,
@@ -117,7 +117,7 @@ def find_second_reads(paths: Sequence[SourcePath]) -> Iterator[Doubt]:
                 yield (Doubt if node in first_nodes else Flaw)(
                     invocation.locate(node),
                     "`tx.blocks_since_last` is 0 here, because an earlier read in the same call "
-                    f"({location.place(*first.line)}) has reset it",
+                    f"({location.format_location(*first.line)}) has reset it",
                     "read it once, with `blocks = tx.blocks_since_last`, and use `blocks` "
                     "everywhere. To pass it from `before` to an action, store it in a field",
                 )
@@ -167,12 +167,12 @@ def _belongs_to_one_user(value: Operation, code: AppCode) -> bool:
     classes: Any = code.classes
     if value.opcode is Opcode.ITEM or value.is_call("get", "pop", "setdefault"):
         container = value.receiver or next(iter(value.operands), value)
-        return container.field_name in maps_of(classes[0]) and any(
+        return container.field_name in get_maps(classes[0]) and any(
             op.opcode is Opcode.PARAMETER or op.name == "sender" for op in collect_inputs(value)
         )
     if value.opcode is Opcode.ATTRIBUTE or value.is_call("holds"):
         is_of_parameter = (value.receiver or value).access_chain[-1].opcode is Opcode.PARAMETER
-        return is_of_parameter and any(value.name in {"holds", *fields_of(c)} for c in classes[1:])
+        return is_of_parameter and any(value.name in {"holds", *get_fields(c)} for c in classes[1:])
     return False
 
 

@@ -7,7 +7,11 @@ import inspect
 from collections.abc import Iterator
 from typing import Any
 
-from grail.contract.app_class.utxo_classes import actions_of, attributes_of, view_methods_of
+from grail.contract.app_class.utxo_classes import (
+    get_actions,
+    get_class_attributes,
+    get_view_methods,
+)
 from grail.contract.checks.departures import elapsed_blocks, quotients
 from grail.contract.checks.departures.operations import (
     Opcode,
@@ -39,7 +43,9 @@ def find_departures(code: AppCode) -> Iterator[Doubt]:
 def list_actions_paying_both_ways(code: AppCode) -> list[str]:
     """Return the actions whose source has both `pay_in` and `pay_out`."""
     app: Any = code.app
-    return [name for name in actions_of(app) if _uses_attributes(code, name, {"pay_in", "pay_out"})]
+    return [
+        name for name in get_actions(app) if _uses_attributes(code, name, {"pay_in", "pay_out"})
+    ]
 
 
 def find_exact_refunds(code: AppCode, action: str) -> Iterator[tuple[Operation, Operation]]:
@@ -81,18 +87,18 @@ def _apply_rules(code: AppCode, trees: Trees) -> Iterator[Doubt]:
     needs_all_methods = has_inversion or code.uses("blocks_since_last", "buy_shares")
     if not needs_all_methods and not (code.uses("pay_in") and any(map(_is_division, nodes))):
         return
-    views = dict(view_methods_of(app))
-    for name, member in attributes_of(app).items():
+    views = dict(get_view_methods(app))
+    for name, member in get_class_attributes(app).items():
         if isinstance(member, property) and member.fget and not name.startswith("_"):
             views[name] = member.fget
     view_functions = set(map(inspect.unwrap, views.values()))
-    methods = {"start": app.start, **actions_of(app), **(views if has_inversion else {})}
+    methods = {"start": app.start, **get_actions(app), **(views if has_inversion else {})}
     paths_by_method = {
         name: list_source_paths(code, trees, name)
         for name in methods
         if needs_all_methods or _uses_attributes(code, name, {"pay_in"})
     }
-    action_paths = [path for name in actions_of(app) for path in paths_by_method.get(name, ())]
+    action_paths = [path for name in get_actions(app) for path in paths_by_method.get(name, ())]
     unread_changes = elapsed_blocks.collect_changes_without_read(action_paths)
     written_fields = {
         op.operands[0].field_name

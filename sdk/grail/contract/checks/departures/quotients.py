@@ -120,7 +120,8 @@ def _explain_rounding_up(
         return f"{prefix}, although the formula already rounds, so it can take one unit too much"
     if product := _find_product_with_divisor(quotient):
         return (
-            f"{prefix}, so the product at {location.place(*product.line)} can exceed the dividend"
+            f"{prefix}, so the product at {location.format_location(*product.line)} can "
+            "exceed the dividend"
         )
     if _is_from_divmod(quotient):
         remainder = path.operations[path.operations.index(quotient) + 1]
@@ -141,7 +142,7 @@ def _explain_rounding_up(
         # `n - n // 100` deducts a fee of its own, which only has the same rate.
         is_deduction = use.operator == "Sub" and use.operands[0] in collect_inputs(twin)
         if not is_deduction and not use.is_call("tx.pay_in", U64.__name__, U128.__name__):
-            place = location.place(*twin.line)
+            place = location.format_location(*twin.line)
             return f"{prefix}, but the same division at {place} rounds down; change both"
     return ""
 
@@ -163,7 +164,7 @@ def _explain_rounding_down(quotient: Operation) -> str:
         return ""
     return (
         f"tx.pay_in takes `{ast.unparse(quotient.node)}` rounded down, in the sender's favour, "
-        f"because {location.place(*quotient.uses[0].line)} uses it first"
+        f"because {location.format_location(*quotient.uses[0].line)} uses it first"
     )
 
 

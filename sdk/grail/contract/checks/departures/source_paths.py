@@ -16,7 +16,7 @@ from enum import Enum, EnumType
 from types import FunctionType
 from typing import Any, cast
 
-from grail.contract.app_class.utxo_classes import fields_of, maps_of, several_of
+from grail.contract.app_class.utxo_classes import get_fields, get_list_fields, get_maps
 from grail.contract.checks.departures.operations import (
     BranchSite,
     Invocation,
@@ -112,7 +112,7 @@ class _PathWalker:
         self._trees = trees
         self._debug_nodes = debug_nodes
         self._fixed_sides = fixed_sides
-        self._fields = {*fields_of(self._app), *maps_of(self._app), *several_of(self._app)}
+        self._fields = {*get_fields(self._app), *get_maps(self._app), *get_list_fields(self._app)}
         self._keys: dict[Hashable, int] = {}
         self._write_counts = Counter[str]()
         self._known_tests: dict[Hashable, bool] = {}

@@ -16,11 +16,11 @@ from grail.contract.app_class.layout import Layout
 from grail.contract.app_class.parameters import (
     find_private_parameters,
     is_declared_private,
+    iter_parameters,
     list_parameter_names,
-    parameters,
 )
 from grail.contract.app_class.secret import Secret
-from grail.contract.app_class.utxo_classes import MainUtxo, actions_of
+from grail.contract.app_class.utxo_classes import MainUtxo, get_actions
 from grail.contract.checks.privacy.dataflow import Dataflow, get_parameter_name
 from grail.contract.datatypes.list_fields import get_own_annotations
 from grail.contract.datatypes.maps.hashes import Note
@@ -52,7 +52,7 @@ def find_unchecked_annotations(
     annotations = [
         each for function in layout.code.functions for each in _iter_annotations(function, app)
     ]
-    for action, method in {"start": app.start, **actions_of(app)}.items():
+    for action, method in {"start": app.start, **get_actions(app)}.items():
         yield from _find_dropped_annotations(app, action, method)
         called = layout.code.find_called_functions(action) if annotations else []
         reached = [each for each in annotations if each.function in called]
@@ -75,7 +75,7 @@ def _is_parameter_of(annotation: _Annotation, method: Callable[..., object]) -> 
 def _make_leak(annotation: _Annotation, action: str, subject: str, app: type[MainUtxo]) -> Leak:
     function = annotation.function
     alternative = "delete this annotation"
-    if any(_is_parameter_of(annotation, method) for method in actions_of(app).values()):
+    if any(_is_parameter_of(annotation, method) for method in get_actions(app).values()):
         alternative = "move the shared code into a helper without Private"
     return Leak(
         annotation.line,
@@ -97,7 +97,7 @@ def _find_public_values(
         layout, lambda: paths.extend(branches.find_execution_paths(layout, name, trial=True))
     )
     for call, annotation in product(branches.list_successful_calls(paths), annotations):
-        types = dict(parameters(call.method, layout.app))
+        types = dict(iter_parameters(call.method, layout.app))
         protected = {parameter for parameter, type_ in types.items() if type_ in (Note, Secret)}
         protected.update(find_private_parameters(call.method, layout.app))
         function, _, _, node = annotation

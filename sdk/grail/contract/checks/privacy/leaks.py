@@ -10,15 +10,15 @@ from grail.contract.app_class.layout import Layout
 from grail.contract.app_class.parameters import find_private_parameters
 from grail.contract.app_class.utxo_classes import (
     MainUtxo,
-    defaults_of,
-    fields_of,
-    maps_of,
-    several_of,
+    get_field_defaults,
+    get_fields,
+    get_list_fields,
+    get_maps,
 )
 from grail.contract.checks.privacy.dataflow import Dataflow, list_shown_parameters
 from grail.contract.checks.privacy.forks import find_varying_lists, iter_forks
 from grail.contract.checks.privacy.outputs import Output
-from grail.contract.datatypes.declarations.methods import place
+from grail.contract.datatypes.declarations.methods import locate_method
 from grail.contract.execution.traced.call import TracedCall
 from grail.contract.language.private import PrivacyError
 from grail.contract.reflection import source
@@ -40,7 +40,7 @@ def check_private_arguments(layout: Layout, calls: Sequence[TracedCall]) -> None
 
 
 def _check_declarations(layout: Layout, calls: Sequence[TracedCall], names: Sequence[str]) -> None:
-    position = place(calls[0].method)
+    position = locate_method(calls[0].method)
     action = calls[0].method_name
     if action in layout.offers:
         raise PrivacyError(
@@ -64,9 +64,11 @@ def _check_declarations(layout: Layout, calls: Sequence[TracedCall], names: Sequ
 
 def _find_given_fields(app: type[MainUtxo]) -> set[str]:
     """Return the fields that take their first values from the arguments of a deploy."""
-    given = fields_of(app).keys() - defaults_of(app).keys()
-    lists = {name for name, field in several_of(app).items() if given.intersection(field.names)}
-    maps = {name for name, declared in maps_of(app).items() if declared.is_given}
+    given = get_fields(app).keys() - get_field_defaults(app).keys()
+    lists = {
+        name for name, field in get_list_fields(app).items() if given.intersection(field.names)
+    }
+    maps = {name for name, declared in get_maps(app).items() if declared.is_given}
     return given | lists | maps
 
 
@@ -75,8 +77,10 @@ def _check_forks(flows: Sequence[Dataflow]) -> None:
         if shown := list_shown_parameters(fork.sources):
             cause = fork.cause or "a branch of another app"
             hint = "do the same in both cases, or publish the choice: `if grail.reveal(...):`"
-            position = location.place(*fork.line)
-            if position == place(flows[0].call.method):  # it forks while it reads its arguments
+            position = location.format_location(*fork.line)
+            if position == locate_method(
+                flows[0].call.method
+            ):  # it forks while it reads its arguments
                 cause = "whether a value is None"
                 hint = "instead of `X | None`, take an X and a bool"
             raise PrivacyError(
@@ -91,15 +95,15 @@ def _check_outputs(layout: Layout, flow: Dataflow) -> None:
         if not (shown := list_shown_parameters(sources)):
             continue
         hint = "publish only a grail.hash(..., note) of it, or allow this with grail.reveal(...)"
-        position = place(flow.call.method)
+        position = locate_method(flow.call.method)
         if branch := _find_branch(flow, output):
-            position = location.place(*branch)
+            position = location.format_location(*branch)
             hint = (
                 "do the same in both cases, or publish the choice with `if grail.reveal(...):`, "
                 "or only its result with grail.reveal(result)"
             )
         lines = sorted(set(_iter_writing_lines(layout, flow, output)))
-        places = ", ".join(location.place(*line) for line in lines)
+        places = ", ".join(location.format_location(*line) for line in lines)
         label = f"{output.label} ({places})" if places else output.label
         raise PrivacyError(
             f"{position}: {_format_subject(shown)}, but {label} depends on it, and is public",

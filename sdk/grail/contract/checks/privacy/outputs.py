@@ -14,11 +14,11 @@ from grail.contract.app_class.utxo_classes import (
     SATS,
     Held,
     elements_of,
-    fields_of,
+    get_coin_units,
+    get_fields,
+    get_list_fields,
+    get_maps,
     get_stored_types,
-    maps_of,
-    several_of,
-    units_of,
 )
 from grail.contract.datatypes.bytes32.halves import count_elements, list_high_field_names
 from grail.contract.datatypes.bytes32.traced import Split
@@ -61,7 +61,7 @@ def iter_outputs(call: TracedCall) -> Iterator[Output]:
     if call.others:
         yield from _iter_calls(call.others.build_links())
     for coin in (*call.live, *call.answered):
-        units = units_of(coin)
+        units = get_coin_units(coin)
         yield Output(f"the sats balance of {type(coin).__name__}", [units[SATS].element])
         yield Output(f"a token balance of {type(coin).__name__}", _list_token_values(units))
 
@@ -93,7 +93,7 @@ def _iter_entries(call: TracedCall) -> Iterator[Output]:
 def _iter_fields(coin: Held, operations: tuple[str, ...]) -> Iterator[Output]:
     """Yield a coin's fields. A map's root and size follow from its entries."""
     coin_class = type(coin)
-    derived = {name for app_map in maps_of(coin_class).values() for name in app_map.fields}
+    derived = {name for app_map in get_maps(coin_class).values() for name in app_map.fields}
     declared_names = _map_to_declared_names(coin_class)
     for stored_name, value in zip(get_stored_types(coin_class), elements_of(coin), strict=True):
         if stored_name not in derived:
@@ -105,9 +105,9 @@ def _iter_fields(coin: Held, operations: tuple[str, ...]) -> Iterator[Output]:
 
 def _map_to_declared_names(coin_class: type[Held]) -> dict[str, str]:
     """Return the field to which each item of a list, and each piece of a long value, belongs."""
-    lists = several_of(coin_class)
+    lists = get_list_fields(coin_class)
     names = {item: name for name, list_field in lists.items() for item in list_field.names}
-    for name, type_ in fields_of(coin_class).items():
+    for name, type_ in get_fields(coin_class).items():
         if issubclass(type_, Split):
             names |= dict.fromkeys(list_high_field_names(name, type_.COUNT), names.get(name, name))
     return names

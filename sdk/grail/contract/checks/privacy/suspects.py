@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from grail.contract.app_class.parameters import find_private_parameters, parameters
+from grail.contract.app_class.parameters import find_private_parameters, iter_parameters
 from grail.contract.app_class.secret import Secret
 from grail.contract.app_class.utxo_classes import MainUtxo
 from grail.contract.checks.privacy.dataflow import (
@@ -41,7 +41,7 @@ def find_likely_leaks(
 ) -> Iterator[Finding]:
     """Yield the line and the text of each `PrivacyWarning` about a class."""
     for calls in filter(None, runs.values()):
-        types = dict(parameters(calls[0].method, app))
+        types = dict(iter_parameters(calls[0].method, app))
         has_secret = any(type_ in (Note, Secret) for type_ in types.values())
         if has_secret and len(calls) > 1:
             flows = [Dataflow.from_parameters(call, types) for call in calls]
@@ -53,7 +53,7 @@ def find_certain_leaks(
 ) -> Iterator[Leak]:
     """Yield each published hash from which anybody can find a private value or a member."""
     for calls in filter(None, runs.values()):
-        types = dict(parameters(calls[0].method, app))
+        types = dict(iter_parameters(calls[0].method, app))
         private_names = find_private_parameters(calls[0].method, app)
         has_private_key = any(_list_salt_inputs(name, types[name]) for name in private_names)
         may_link = Note in types.values() or has_private_key

@@ -37,10 +37,10 @@ from grail.contract.circuits.ceremony.layout import (
     write_new_file,
 )
 from grail.contract.circuits.compiler import CompiledApp
-from grail.display.progress import Step, showing
+from grail.display.progress import Step, open_progress_bar
 from grail.errors import CeremonyInvalid, InvalidInput, Unavailable
 from grail.storage import file_locks
-from grail.storage.private_files import unwritable
+from grail.storage.private_files import make_unwritable_error
 from grail.storage.this_system import system
 from grail.zk import phase2
 
@@ -60,7 +60,7 @@ def create_ceremony(
     keys = []
     with (
         _stage_folder(folder) as draft,
-        showing("first keys", len(circuits) + 1, shown=progress) as step,
+        open_progress_bar("first keys", len(circuits) + 1, shown=progress) as step,
     ):
         step("powers of tau")
         raw = read_file(Path(ptau))
@@ -95,7 +95,9 @@ def contribute(
     own_records = records.load_records()
     with ExitStack() as stack:
         stack.enter_context(_lock_folder(folder))
-        step = stack.enter_context(showing("ceremony", 2 * len(circuits) + 1, shown=progress))
+        step = stack.enter_context(
+            open_progress_bar("ceremony", 2 * len(circuits) + 1, shown=progress)
+        )
         previous = _verify_keys(folder, manifest, circuits, step)
         keys = []
         for circuit, key in zip(circuits, previous.keys, strict=True):
@@ -126,7 +128,7 @@ def verify(folder: AnyPath, apps: Sequence[CompiledApp], *, progress: bool = Fal
     circuits = layout.list_circuits(apps)
     manifest = layout.load_manifest(folder, circuits)
     own_records = records.load_records()
-    with showing("ceremony", len(circuits) + 1, shown=progress) as step:
+    with open_progress_bar("ceremony", len(circuits) + 1, shown=progress) as step:
         verified = _verify_keys(folder, manifest, circuits, step)
     contributors = group_by_contributor(
         verified.keys, [record.contributions for record in own_records]
@@ -252,7 +254,7 @@ def _translate_write_errors(path: Path) -> Iterator[None]:
     try:
         yield
     except OSError as exc:
-        raise unwritable(path, exc) from exc
+        raise make_unwritable_error(path, exc) from exc
 
 
 @contextmanager
@@ -294,7 +296,7 @@ def _lock_folder(folder: Path) -> Iterator[None]:
             ) from None
         except OSError:
             pass  # some file systems have no locks
-        with file_locks.unlocking(handle):
+        with file_locks.unlock_on_exit(handle):
             yield
     finally:
         os.close(handle)

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from grail.contract.circuits.compiler import CompiledApp
 from grail.errors import CeremonyInvalid, DecodeError, InvalidInput, TooLarge, TooNew, one_line
-from grail.storage.private_files import unreadable, unwritable
+from grail.storage.private_files import make_unwritable_error, unreadable
 from grail.user_input.saved_files import decode_json_file
 
 MANIFEST = "manifest.json"
@@ -205,4 +205,4 @@ def write_new_file(path: Path, raw: bytes) -> None:
             file.flush()
             os.fsync(file.fileno())
     except OSError as exc:
-        raise unwritable(path, exc) from exc
+        raise make_unwritable_error(path, exc) from exc

@@ -13,9 +13,14 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from grail.contract.circuits.ceremony.keys import hash_contributions
-from grail.contract.circuits.compiler import compiler_digest, has_compiler_changed
+from grail.contract.circuits.compiler import compute_compiler_digest, has_compiler_changed
 from grail.errors import DecodeError, GrailError
-from grail.storage.private_files import private_folder, read_private, state_root, write_private
+from grail.storage.private_files import (
+    ensure_private_folder,
+    get_state_root,
+    read_private,
+    write_private,
+)
 from grail.zk.phase2 import Contribution
 
 
@@ -29,12 +34,12 @@ class ContributionRecord:
 
 
 def _get_records_folder() -> Path:
-    return state_root() / "ceremonies"
+    return get_state_root() / "ceremonies"
 
 
 def create_folder() -> None:
     """Create the folder of records. Raises `InvalidInput` or `Unavailable` if it is unfit."""
-    private_folder(_get_records_folder())
+    ensure_private_folder(_get_records_folder())
 
 
 def save_contributions(ceremony: str, contributions: Sequence[Contribution]) -> None:
@@ -46,7 +51,10 @@ def save_contributions(ceremony: str, contributions: Sequence[Contribution]) -> 
         "name": contributions[0].name,
         "hashes": [contribution.hash.hex() for contribution in contributions],
     }
-    path = private_folder(_get_records_folder()) / f"{hash_contributions(contributions).hex()}.json"
+    path = (
+        ensure_private_folder(_get_records_folder())
+        / f"{hash_contributions(contributions).hex()}.json"
+    )
     write_private(path, json.dumps(body, indent=2).encode(), lasting=True)
 
 
@@ -88,5 +96,5 @@ def mark_verified(*hashes: bytes) -> None:
 
 
 def _get_marker_path(hashes: Sequence[bytes]) -> Path:
-    name = hashlib.sha256(b"".join([compiler_digest(), *hashes])).hexdigest()
-    return private_folder(private_folder(_get_records_folder()) / "passed") / name
+    name = hashlib.sha256(b"".join([compute_compiler_digest(), *hashes])).hexdigest()
+    return ensure_private_folder(ensure_private_folder(_get_records_folder()) / "passed") / name

@@ -30,7 +30,7 @@ from grail.contract.datatypes.abi.types import (
     iter_child_leaves,
 )
 from grail.errors import InvalidInput
-from grail.user_input.pasted_text import outpoint
+from grail.user_input.pasted_text import read_pasted_outpoint
 
 NOTE_PART = "note's secret"
 """The name of a note's private input. No part of another argument has this name."""
@@ -336,4 +336,4 @@ class EscrowsType(CoinReferenceType):
 
     def parse_id(self, value: object) -> object:
         """Read the id of one escrow: its outpoint."""
-        return outpoint(value) if isinstance(value, str) else value
+        return read_pasted_outpoint(value) if isinstance(value, str) else value

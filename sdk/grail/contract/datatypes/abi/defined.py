@@ -31,7 +31,7 @@ from grail.contract.datatypes.abi.types import (
 )
 from grail.errors import InvalidInput
 from grail.markup import is_enum_member
-from grail.runtime.web_wording import advice
+from grail.runtime.web_wording import add_web_wording
 
 PREFIX = "Type_"
 MAX_MEMBERS = 256
@@ -45,7 +45,7 @@ enum_classes: dict[str, type[Enum]] = {}
 It serves handles that were opened without their app's class.
 """
 
-_RECORD_FORMS = advice(
+_RECORD_FORMS = add_web_wording(
     "give a {title}({fields}), a tuple or a dict", web="give an object with {fields}"
 )
 

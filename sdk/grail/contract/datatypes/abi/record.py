@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from copy import deepcopy
 from typing import Any
 
-from grail.display import text_of
+from grail.display import format_cell_text
 from grail.errors import escaped
 
 
@@ -107,4 +107,4 @@ def format_inline(result: Any) -> str:
         )
     if isinstance(result, tuple):
         return f"({', '.join(map(format_inline, result))})"
-    return "None" if result is None else text_of(result)
+    return "None" if result is None else format_cell_text(result)

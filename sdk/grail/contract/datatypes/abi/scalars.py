@@ -14,15 +14,21 @@ from typing import Any
 from grail.contract.datatypes.abi import defined
 from grail.contract.datatypes.abi.names import NameLookup, Names, Resolver, name_adapted_exchange
 from grail.contract.datatypes.abi.types import ID_BITS, Kind, Scalar
-from grail.contract.language.texts import MAX_LONG_TEXT, MAX_TEXT, text_number, text_of
+from grail.contract.language.texts import MAX_LONG_TEXT, MAX_TEXT, encode_text_as_number, text_of
 from grail.errors import InvalidInput
 from grail.runtime import web_wording
 from grail.user_input.amount_text import AmountText, PriceText
 from grail.user_input.number_formats import is_exact_json_integer, is_huge_number
-from grail.user_input.pasted_text import joined, pasted
-from grail.user_input.quantities import TOO_LARGE_HINT, advice, split_amount, split_price, whole
-from grail.user_input.short_repr import as_given
-from grail.zk.location import centered
+from grail.user_input.pasted_text import clean_pasted_text, joined
+from grail.user_input.quantities import (
+    TOO_LARGE_HINT,
+    make_number_hint,
+    read_integer,
+    split_amount,
+    split_price,
+)
+from grail.user_input.short_repr import format_input
+from grail.zk.location import center_field_element
 
 _INTEGER = re.compile(r"[-+]?0{0,4000}\d{1,100}|0[xX][0-9a-fA-F]{1,100}")
 _HEX = re.compile(r"(?:0x)?([0-9a-f]{64})", re.IGNORECASE)
@@ -63,7 +69,7 @@ class HexBytes(bytes):
 
 
 def _parse_integer(text: str) -> int | None:
-    text = pasted(text)
+    text = clean_pasted_text(text)
     if not _INTEGER.fullmatch(text):
         return None
     base = 16 if text[:2].lower() == "0x" else 10
@@ -83,7 +89,7 @@ def parse_part_integer(part: str, value: object) -> int:
     if isinstance(value, float) and value.is_integer() and abs(value) < 1 << 53:
         return int(value)
     with suppress(InvalidInput):
-        return whole(value, "units")
+        return read_integer(value, "units")
     raise InvalidInput(
         f"{part}: got {type(value).__name__}, expected a whole number",
         hint="use the numbers as they were saved: a spreadsheet rounds long numbers",
@@ -127,7 +133,7 @@ class Integer(Scalar):
         elif isinstance(value, PriceText):  # `WrittenPrices` converts the declared ones
             raise self._make_digits_error(value, _UNDECLARED_PRICE_HINT)
         try:
-            number = whole(value, "units")
+            number = read_integer(value, "units")
         except InvalidInput:
             hint = 'pass amounts in the smallest units, or with their token, as in "1.5 USD"'
             if isinstance(value, str) and is_huge_number(value):
@@ -143,11 +149,11 @@ class Integer(Scalar):
         """Take decimal digits, hexadecimal ones after `0x`, or an amount or a price with units."""
         if (number := _parse_integer(text)) is not None:
             return number
-        if (amount := AmountText.from_text(pasted(text))) is not None:
+        if (amount := AmountText.from_text(clean_pasted_text(text))) is not None:
             return amount
         if (price := split_price(text)) is not None:
             return price
-        hint = TOO_LARGE_HINT if is_huge_number(text) else advice(text[:100], "units")
+        hint = TOO_LARGE_HINT if is_huge_number(text) else make_number_hint(text[:100], "units")
         raise self._make_digits_error(text, hint)
 
     def from_json(self, value: object) -> int | AmountText | PriceText:
@@ -166,12 +172,12 @@ class Integer(Scalar):
         return super().from_cell(cell)
 
     def _make_digits_error(self, value: object, hint: str) -> InvalidInput:
-        message = f"got {as_given(value, 60)}, expected a whole number, digits only"
+        message = f"got {format_input(value, 60)}, expected a whole number, digits only"
         return InvalidInput(message, hint=hint)
 
     def to_python(self, number: int, names: Names | None = None) -> Any:
         """Return an `int`. A method's result may lie outside the range."""
-        return centered(number) + self.range.start if self.range.start else number
+        return center_field_element(number) + self.range.start if self.range.start else number
 
 
 class _Bool(Scalar):
@@ -190,7 +196,7 @@ class _Bool(Scalar):
         return int(bool(value))
 
     def from_text(self, text: str) -> bool:
-        if (value := _BOOLS.get(pasted(text).lower())) is None:
+        if (value := _BOOLS.get(clean_pasted_text(text).lower())) is None:
             raise self.make_value_error(text, expected="yes or no, true or false, 1 or 0")
         return value
 
@@ -217,7 +223,7 @@ class TextType(Scalar):
             raise self.make_value_error(value)
         if any("\ud800" <= char <= "\udfff" for char in value):  # a lone surrogate
             raise self.make_value_error(value, "set your terminal to UTF-8", "valid Unicode")
-        return text_number(value, self.size)
+        return encode_text_as_number(value, self.size)
 
     def to_python(self, number: int, names: Names | None = None) -> str:
         """Return a `str`."""
@@ -349,7 +355,7 @@ class _Digits(_Id):
 
 class _Hash(_Digits):
     expected = "a hash"
-    hint = web_wording.advice(
+    hint = web_wording.add_web_wording(
         "pass the result of grail.hash(...)",
         web="paste the hash that grail.hash(...) returns in Python",
     )
@@ -365,7 +371,7 @@ class _Hash(_Digits):
 
 class _PublicKey(_Digits):
     expected = "a public key"
-    hint = web_wording.advice(
+    hint = web_wording.add_web_wording(
         "pass wallet.public_key(app)",
         web="paste the key that wallet.public_key(app) returns in Python",
     )
@@ -375,7 +381,7 @@ class _PublicKey(_Digits):
 
 class _OracleKey(_Digits):
     expected = "an oracle's key"
-    hint = web_wording.advice("pass oracle.key", web="paste the oracle's public key")
+    hint = web_wording.add_web_wording("pass oracle.key", web="paste the oracle's public key")
     given_as = "an oracle"
     pasted = "paste oracle.key"
     least = 1

@@ -10,7 +10,7 @@ from typing import Any, Literal, NamedTuple
 
 from grail.contract.datatypes.abi.names import NameLookup, Names, Resolver
 from grail.errors import InvalidInput
-from grail.user_input.short_repr import as_given
+from grail.user_input.short_repr import format_input
 
 Kind = Literal[
     "number", "boolean", "text", "token", "owner", "coin", "escrow", "note", "hash", "object"
@@ -120,7 +120,7 @@ class AbiType:
 
     def make_value_error(self, value: object, hint: str = "", expected: str = "") -> InvalidInput:
         """Return the error for a value that is not of this type."""
-        actual = as_given(value, 60).partition("\n")[0]
+        actual = format_input(value, 60).partition("\n")[0]
         type_name = type(value).__name__
         actual = f"a value of type {type_name}" if self.is_secret else f"{actual} ({type_name})"
         return InvalidInput(f"got {actual}, expected {expected or self.expected}", hint=hint)

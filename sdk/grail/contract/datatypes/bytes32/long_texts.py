@@ -16,7 +16,7 @@ from grail.contract.language.texts import (
     MAX_LONG_TEXT,
     MAX_TEXT,
     check_fixed,
-    text_number,
+    encode_text_as_number,
     too_long,
 )
 from grail.zk.circuit import Field, enforce_zero
@@ -58,7 +58,7 @@ class LongText(Split, Text):
             return value
         if isinstance(value, str):
             check_fixed(value)
-            return cls.constant(text_number(value, cls.SIZE))
+            return cls.constant(encode_text_as_number(value, cls.SIZE))
         if isinstance(value, LongText):
             pieces = list(value.pieces)
         else:
@@ -141,7 +141,7 @@ def encode_long_text(text: Any) -> int | None:
     if choose_text_class(text) is Text:
         return None
     check_fixed(text)
-    return text_number(text, MAX_LONG_TEXT)
+    return encode_text_as_number(text, MAX_LONG_TEXT)
 
 
 def choose_text_class(constant: str) -> type[Text]:

@@ -8,12 +8,12 @@ from functools import partial
 from typing import Any, NoReturn
 
 from grail.contract.datatypes.composites.packed import compute_once
-from grail.contract.datatypes.values import Number, state_that
-from grail.contract.language.running import current_flow, misused
+from grail.contract.datatypes.values import Number, enforce_condition
+from grail.contract.language.running import current_flow, raise_misuse
 
 
 def _reject_change(name: str) -> NoReturn:
-    misused(
+    raise_misuse(
         f"{name} is a list of app fields, which are fixed at the deploy",
         "to replace an app later, give the list the type of a grail.Interface",
     )
@@ -39,7 +39,7 @@ class AppListField:
         """Do nothing: the list cannot change."""
 
     def wrap_stored_value(self, _stored: object) -> NoReturn:  # noqa: D102
-        misused(
+        raise_misuse(
             f"{self.name} has the app fields of another app, which only that app can use",
             "declare your own fields for those apps",
         )
@@ -63,14 +63,14 @@ class AppList(Sequence[Any]):
             return self._apps[index]
         count = len(self)
         message = f"{self._name} has {count} apps, from 0 on"
-        state_that(index < count, message)
+        enforce_condition(index < count, message)
         if isinstance(index, int):  # in concrete execution
-            state_that(index >= -count, message)
+            enforce_condition(index >= -count, message)
             return self._apps[int(index)]
         if type(index) is Number:  # a second use of this index needs no second fork
             choose = partial(self._choose_position, index)
             return self._apps[compute_once(index.element, ("position", count), choose)]
-        state_that(index >= -count, message)
+        enforce_condition(index >= -count, message)
         return self._apps[self._choose_position(index % count)]
 
     def _choose_position(self, index: Any) -> int:
@@ -88,12 +88,14 @@ class AppList(Sequence[Any]):
         _reject_change(self._name)
 
     def __eq__(self, _other: object) -> NoReturn:
-        misused(f"{self._name} cannot be compared as a whole", "compare the tokens of its apps")
+        raise_misuse(
+            f"{self._name} cannot be compared as a whole", "compare the tokens of its apps"
+        )
 
     __hash__ = None  # type: ignore[assignment]
 
     def __deepcopy__(self, _memo: object) -> NoReturn:
-        misused(f"the apps of {self._name} cannot be copied", "keep their fields in variables")
+        raise_misuse(f"the apps of {self._name} cannot be copied", "keep their fields in variables")
 
     def __repr__(self) -> str:
         return repr(self._apps)

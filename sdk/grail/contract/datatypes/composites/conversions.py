@@ -19,7 +19,7 @@ from grail.contract.datatypes.composites.packed import (
 )
 from grail.contract.datatypes.field_classes import FIELD_CLASSES
 from grail.contract.datatypes.values import Number, Wide
-from grail.contract.language.running import as_owner, current_plain_call, misused
+from grail.contract.language.running import as_owner, current_plain_call, raise_misuse
 from grail.errors import InvalidInput
 from grail.markup import is_enum_member
 
@@ -46,7 +46,7 @@ def pack_outgoing(value: Any, enums: Collection[type] | None, *, is_event: bool 
     try:
         field_class = FIELD_CLASSES[type_] if isinstance(value, Enum) else _get_field_class(type_)
     except InvalidInput as error:
-        misused(str(error), error.hint or "")
+        raise_misuse(str(error), error.hint or "")
     return _pack_value(field_class, value)
 
 
@@ -70,12 +70,12 @@ def pack_event_tuple(name: str, value: object, get_class: Callable[[str, Any], A
             # Both take one word, and only a circuit knows whether a number can exceed 64 bits.
             return Wide if class_ is Number else class_
         if not item:
-            misused(f"the event's value {name} is empty", "emit it only if it has items")
+            raise_misuse(f"the event's value {name} is empty", "emit it only if it has items")
         item_classes = [infer_class(inner) for inner in item]
         try:
             return make_tuple_class(item_classes)
         except InvalidInput as error:
-            misused(f"the event's value {name}: {error}", "emit an event for each item")
+            raise_misuse(f"the event's value {name}: {error}", "emit an event for each item")
 
     return _pack_value(infer_class(value), value) if type(value) is tuple else value
 

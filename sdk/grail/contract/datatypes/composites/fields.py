@@ -21,7 +21,7 @@ from grail.contract.datatypes.list_fields import Several
 from grail.contract.datatypes.maps.declared import Declared
 from grail.contract.datatypes.maps.hashes import Hash
 from grail.contract.datatypes.values import Id, Owner, Text, Token
-from grail.contract.language.running import misused
+from grail.contract.language.running import raise_misuse
 
 Wrappers = Mapping[str, FieldWrapper]
 
@@ -109,7 +109,7 @@ def check_changeable(held: str, name: str, type_: Any, is_pool: bool) -> None:
         hint = f"transfer the coin with tx.give(coin, {name}=...)"
     if not is_pool:
         hint += "; in an `__init__`, pass it to super().__init__(...). A coin needs no @dataclass"
-    misused(
+    raise_misuse(
         f"{held}.{name} is fixed when its coin is made, because anybody who could change it "
         "could take what the coin holds",
         hint,

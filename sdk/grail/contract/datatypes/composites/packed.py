@@ -32,12 +32,12 @@ from grail.contract.datatypes.bytes32.traced import Split
 from grail.contract.datatypes.composites import runs
 from grail.contract.datatypes.composites.enums import Choice, get_enum_class
 from grail.contract.datatypes.declarations.app_values import is_app_type
-from grail.contract.datatypes.declarations.positions import Position, type_of
+from grail.contract.datatypes.declarations.positions import Position, resolve_traced_type
 from grail.contract.datatypes.declarations.type_hints import resolve_type_hints
 from grail.contract.datatypes.maps.hashes import to_checked_elements
 from grail.contract.datatypes.maps.journal import ID_BITS
 from grail.contract.datatypes.values import Condition, Id, Text
-from grail.contract.language.public_names import described
+from grail.contract.language.public_names import describe_app_value
 from grail.contract.language.running import (
     current_flow,
     current_plain_call,
@@ -45,14 +45,14 @@ from grail.contract.language.running import (
     get_branch_guard,
     get_plain_call,
     mark_as_stored,
-    misused,
+    raise_misuse,
     resolve_condition,
 )
 from grail.contract.reflection.instructions import summarize_bytecode
 from grail.errors import InvalidInput
 from grail.runtime.code_origin import Origin, find_origin
 from grail.zk import location
-from grail.zk.circuit import Circuit, Field, circuit_of, enforce_zero
+from grail.zk.circuit import Circuit, Field, enforce_zero, find_circuit
 from grail.zk.gadgets.bits import Bool, decompose_whole
 
 NONE_FORKS = "unlike a value such as 0, NOBODY or a member EMPTY"
@@ -84,13 +84,13 @@ class Packed(Split):
             return None if value is None else [True, value]
         if cls.RECORD is tuple and isinstance(value, tuple):
             if len(value) != len(cls.PARTS):
-                misused(f"got a tuple of {len(value)} items", f"give {cls.ABI.expected}")
+                raise_misuse(f"got a tuple of {len(value)} items", f"give {cls.ABI.expected}")
             return list(value)
         if not runs.is_instance(value, cls.RECORD):
-            misused(f"got {described(value)}", f"give {cls.ABI.expected}")
+            raise_misuse(f"got {describe_app_value(value)}", f"give {cls.ABI.expected}")
         for name in sorted(getattr(value, "__dict__", {}).keys() - cls.PARTS.keys()):
             message = f"{cls.ABI.written}.{name} is not a field, so it would not be stored"
-            misused(message, f"give it a type in the class: `{name}: U64 = 0`")
+            raise_misuse(message, f"give it a type in the class: `{name}: U64 = 0`")
         return [object.__getattribute__(value, name) for name in cls.PARTS]
 
     @classmethod
@@ -248,7 +248,9 @@ def _run_post_init(packed_class: Any, record: Any) -> None:
     else:
         post_init()
     if not all(map(operator.is_, before, packed_class.parts_of(record))):
-        position = location.place(post_init.__code__.co_filename, post_init.__code__.co_firstlineno)
+        position = location.format_location(
+            post_init.__code__.co_filename, post_init.__code__.co_firstlineno
+        )
         raise InvalidInput(
             f"{position}: __post_init__ of an argument sets a part", hint=_POST_INIT_HINT
         )
@@ -275,7 +277,7 @@ _circuit_cache: WeakKeyDictionary[Circuit, dict[object, Any]] = WeakKeyDictionar
 
 def compute_once(value: Field, tag: object, compute: Callable[[], Any]) -> Any:
     """Cache a result for a value, per circuit. The result must not refer to the circuit."""
-    circuit = circuit_of(value)
+    circuit = find_circuit(value)
     results = {} if circuit is None else _circuit_cache.setdefault(circuit, {})
     if (key := (tag, runs.make_wire_key(value))) not in results:
         results[key] = compute()
@@ -308,7 +310,7 @@ def _words(value: Any) -> list[Field]:
 
 
 def _materialise_unguarded(value: Field) -> Field:
-    if (circuit := circuit_of(value)) is None:
+    if (circuit := find_circuit(value)) is None:
         return value
     with circuit.guarded(None):
         return circuit.materialise(value)
@@ -364,11 +366,11 @@ def resolve_structured_type(hint: Any, classes: Mapping[object, Any]) -> Any:
     if typing.get_origin(hint) is tuple:
         items = typing.get_args(hint)
         return make_tuple_class(
-            [type_of(item, Position.RECORD_FIELD, "a tuple", classes) for item in items]
+            [resolve_traced_type(item, Position.RECORD_FIELD, "a tuple", classes) for item in items]
         )
     if not isinstance(hint, type):
         [inner] = set(typing.get_args(hint)) - {NoneType}
-        value = type_of(inner, Position.OPTIONAL, "X | None", classes)
+        value = resolve_traced_type(inner, Position.OPTIONAL, "X | None", classes)
         return _make_stored_class(None, {"is_set": Condition, "value": value})
     if issubclass(hint, Choice | Packed | Enum):
         return get_enum_class(hint) if issubclass(hint, Enum) else hint
@@ -382,7 +384,9 @@ def _resolve_record_type(hint: Any, classes: Mapping[object, Any]) -> type[Packe
     token = _records_in_progress.set((*_records_in_progress.get(), hint))
     try:
         parts = {
-            name: type_of(annotation, Position.RECORD_FIELD, f"{hint.__name__}.{name}", classes)
+            name: resolve_traced_type(
+                annotation, Position.RECORD_FIELD, f"{hint.__name__}.{name}", classes
+            )
             for name, annotation in annotations.items()
         }
     finally:

@@ -14,7 +14,7 @@ from collections.abc import Collection, Iterable, Iterator
 from types import FunctionType
 
 from grail.contract.datatypes.declarations.app_values import AppId, has_interface
-from grail.contract.datatypes.declarations.methods import names_of
+from grail.contract.datatypes.declarations.methods import get_parameter_names
 from grail.contract.reflection import source
 
 
@@ -51,10 +51,14 @@ class _ItemSearch:
     def visit_method(self, method: FunctionType, item_parameters: frozenset[str]) -> None:
         """Search a method, and the methods to which it passes an item."""
         tree = source.parse_function(method)
-        if tree is None or not names_of(method) or (method, item_parameters) in self._visited:
+        if (
+            tree is None
+            or not get_parameter_names(method)
+            or (method, item_parameters) in self._visited
+        ):
             return
         self._visited.add((method, item_parameters))
-        self_name = names_of(method)[0]
+        self_name = get_parameter_names(method)[0]
         items = _ItemExpressions(tree, f"{self_name}.{self._name}", item_parameters)
         for node in _walk_without_prints(tree):
             match node:
@@ -67,7 +71,7 @@ class _ItemSearch:
         helper = inspect.getattr_static(self._app, name, None)
         if not isinstance(helper, FunctionType) or _has_star(call.args):
             return
-        arguments = dict(zip(names_of(helper)[1:], call.args, strict=False))
+        arguments = dict(zip(get_parameter_names(helper)[1:], call.args, strict=False))
         arguments |= {keyword.arg: keyword.value for keyword in call.keywords if keyword.arg}
         passed = frozenset(key for key, value in arguments.items() if items.is_item(value))
         if passed:

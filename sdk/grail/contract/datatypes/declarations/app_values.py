@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self
 
 from grail.contract.datatypes.abi.scalars import EXCHANGE
 from grail.contract.datatypes.values import NOBODY, Condition, Id, Token
-from grail.contract.language.public_names import described
-from grail.contract.language.running import current_open_apps, misused
+from grail.contract.language.public_names import describe_app_value
+from grail.contract.language.running import current_open_apps, raise_misuse
 from grail.zk.circuit import Field
 from grail.zk.gadgets.bits import equal
 
@@ -97,14 +97,14 @@ def app_in(value: object, wanted: type) -> Any:
     convert = getattr(type(value), "_as_app", None)
     if convert is None:
         expected = "an app" if wanted is object else f"an app of {wanted.__name__}"
-        misused(
-            f"got {described(value)}, expected {expected}",
+        raise_misuse(
+            f"got {describe_app_value(value)}, expected {expected}",
             "pass an app from a field, a parameter or tx.deploy; for none, write grail.NOBODY",
         )
     declared, app_id = convert(value)
     is_derived = wanted.__qualname__ in {base.__qualname__ for base in declared.__mro__}
     if not is_derived or (offers_swaps(wanted) and not offers_swaps(declared)):
-        misused(
+        raise_misuse(
             f"got an app of {declared.__name__}, expected one of {wanted.__name__}",
             f"derive {declared.__name__} from {wanted.__name__}, or change one of the types",
         )

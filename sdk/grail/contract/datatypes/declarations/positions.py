@@ -156,7 +156,9 @@ _FURTHER_TYPES = {
 }
 
 
-def type_of(annotation: Any, position: Position, label: str, classes: Mapping[object, Any]) -> Any:
+def resolve_traced_type(
+    annotation: Any, position: Position, label: str, classes: Mapping[object, Any]
+) -> Any:
     """Return the traced class for an evaluated annotation. Its `ABI` is the type's tree.
 
     `classes` is `FIELD_CLASSES`. Raises `InvalidInput`, whose message begins with `label`.

@@ -19,7 +19,7 @@ from grail.contract.language.field_declaration import FieldDeclaration
 from grail.contract.language.private import is_private
 from grail.contract.language.texts import MAX_LONG_TEXT, MaxBytes
 from grail.errors import InvalidInput
-from grail.user_input.name_checks import nearest
+from grail.user_input.name_checks import suggest_nearest_name
 
 
 def resolve_type_hints(
@@ -137,7 +137,7 @@ def _make_unknown_name_error(annotated: object, error: NameError | AttributeErro
     )
     if field := next(fields, ""):
         label = f"{label}.{field}"
-    suggestion = nearest(name, sys.modules["grail"].__all__) or "is it misspelt?"
+    suggestion = suggest_nearest_name(name, sys.modules["grail"].__all__) or "is it misspelt?"
     return InvalidInput(
         f"{label}: {error}",
         hint=f"{suggestion} Otherwise, define or import it at the top level of the file. "

@@ -12,7 +12,7 @@ from enum import Enum
 from typing import Any, NamedTuple
 
 from grail.contract.datatypes.maps.journal import ID_BITS
-from grail.contract.language.running import misused
+from grail.contract.language.running import raise_misuse
 from grail.crypto.poseidon import MAX_INPUTS, poseidon
 from grail.protocol.charms.app import fe
 from grail.runtime.code_origin import SDK, find_origin
@@ -71,7 +71,7 @@ def flatten[T](
             elements.extend(pieces)
             return str(len(pieces))
         if depth > MAX_DEPTH:
-            misused(
+            raise_misuse(
                 f"grail.hash got more than {MAX_DEPTH} levels of records and lists",
                 "check that no list contains itself, or hash the inner levels first",
             )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any, NoReturn
 
-from grail.contract.language.running import misused
+from grail.contract.language.running import raise_misuse
 
 _ONE_KEY_HINT = "use one key at a time; keep a sum in a field"
 
@@ -33,7 +33,7 @@ WHOLE_MAP_HINTS: Mapping[str, str] = {
 def reject_whole_map_method(map_name: str, method: str) -> NoReturn:
     """Raise the compile error for a method in `WHOLE_MAP_HINTS`."""
     hint = WHOLE_MAP_HINTS[method].format(map=f"self.{map_name}")
-    misused(f"a method cannot use all of {map_name} at once", hint)
+    raise_misuse(f"a method cannot use all of {map_name} at once", hint)
 
 
 def update_map(target: Any, entries: Any = (), /, **named_entries: object) -> None:

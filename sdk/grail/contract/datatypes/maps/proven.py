@@ -18,7 +18,7 @@ from grail.contract.datatypes.maps.entries import Entries, OpenEntry
 from grail.contract.datatypes.maps.hashes import low_bits
 from grail.contract.datatypes.maps.journal import ARITY, ID_BITS, LEVEL_BITS
 from grail.contract.datatypes.maps.tree import RANK_BITS, RANK_DOMAIN, get_end_rank
-from grail.zk.circuit import Field, assert_product, existing_circuit
+from grail.zk.circuit import Field, assert_product, get_circuit
 from grail.zk.gadgets.bits import Bool, decompose, equal, select, to_bits
 from grail.zk.gadgets.poseidon import poseidon
 
@@ -68,7 +68,7 @@ class Proven(Entries):
         width = 2 + halves.count_elements(self._shape.values)
         slot, *inputs = self._recorder.record_access(shape, key, 1 + width + shape.depth * ARITY)
         leaf = low, next_, *_ = inputs[:width]
-        with existing_circuit(slot).statement(f"{self._name}: {INVALID_PATH}"):
+        with get_circuit(slot).statement(f"{self._name}: {INVALID_PATH}"):
             path = MerklePath(slot, inputs[width:], poseidon(leaf))
             if self._root is None:  # the pool stores the root without its highest bit
                 difference = path.root - self._fields[shape.root_field].field
@@ -98,7 +98,7 @@ class Proven(Entries):
         is_same_slot = was_present
         if entry.write_guard is not None:  # a skipped write of a missing key takes no new slot
             is_same_slot = Bool(1 - entry.is_present.field + was_present.field)
-        with existing_circuit(path.slot).statement(f"{self._name}: {INVALID_PATH}"):
+        with get_circuit(path.slot).statement(f"{self._name}: {INVALID_PATH}"):
             leaf_values = [
                 select(was_present, new, old) for new, old in zip(values, stored, strict=True)
             ]
@@ -120,7 +120,7 @@ class Proven(Entries):
         """Write to a map with removable keys. `Tree.write_with_proof` explains the inputs."""
         ((low, next_, *stored), path, rank) = self._opened
         size = self._size
-        circuit = existing_circuit(path.slot)
+        circuit = get_circuit(path.slot)
         count = self._shape.depth * ARITY
         with circuit.statement(f"{self._name}: {INVALID_PATH}"):
             updates = entry.was_present & entry.is_present

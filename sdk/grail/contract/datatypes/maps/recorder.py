@@ -34,11 +34,11 @@ from grail.contract.datatypes.values import (
     any_number,
 )
 from grail.contract.language.over_limit import OverLimit
-from grail.contract.language.running import get_branch_guard, misused
+from grail.contract.language.running import get_branch_guard, raise_misuse
 from grail.errors import InvalidInput
 from grail.protocol.charms.bundle import MAX_FIELDS, MAX_FIELDS_V3
 from grail.zk import location
-from grail.zk.circuit import Field, existing_circuit
+from grail.zk.circuit import Field, get_circuit
 from grail.zk.gadgets.bits import Bool, decompose, select_as_wire
 
 MAX_LEVELS = 320
@@ -134,7 +134,7 @@ class Recorder:
         index = len(self.accesses)
         is_write = len(numbers) > count_elements(shape.keys)
         if index == MAX_ACCESSES:
-            misused(
+            raise_misuse(
                 f"the method reads and writes maps more than {MAX_ACCESSES} times",
                 "use fewer keys in one call",
                 OverLimit,
@@ -176,7 +176,9 @@ class Recorder:
             else:
                 words.append(number)
         self.entries.append((shape, words))
-        self.published.append(PublishedEntry(shape, [*numbers], condition, location.app_line()))
+        self.published.append(
+            PublishedEntry(shape, [*numbers], condition, location.find_app_line())
+        )
 
     def list_accessed_keys(self) -> list[AccessedKey]:
         """Return the key of each of the `accesses`."""
@@ -199,7 +201,7 @@ class Recorder:
         conditions = [condition for condition in self._conditions if condition is not None]
         if not conditions:
             return
-        circuit = existing_circuit(*conditions)
+        circuit = get_circuit(*conditions)
         zero = Field.constant(0)
         active_flags = [
             Bool(Field.constant(1) if condition is None else condition)
@@ -250,7 +252,7 @@ def check_event_names(name: object, values: Iterable[str]) -> None:
             or not identifier.isidentifier()
             or identifier == "holds"
         ):
-            misused(
+            raise_misuse(
                 f"an event or its value cannot have the name {identifier!r:.40}",
                 'write tx.emit("Voted", who=tx.sender)',
             )
@@ -258,7 +260,7 @@ def check_event_names(name: object, values: Iterable[str]) -> None:
 
 def reject_event_value(name: str, value: object) -> NoReturn:
     """Raise `InvalidInput` for a value of a type that no event can have."""
-    misused(
+    raise_misuse(
         f"the event's value {name} is a {type(value).__name__}",
         "emit numbers, bools, strings, owners, tokens or hashes; for a note, emit its hash",
     )
@@ -298,8 +300,9 @@ def make_deleted_key_error(
 ) -> InvalidInput:
     """Return the error for a line that would find a key of a map, which another has deleted."""
     return InvalidInput(
-        f"{location.place(*delete_line)}: `del` empties a value, but its key stays in {name}, so "
-        f"{location.place(*lookup_line)} would still find it",
+        f"{location.format_location(*delete_line)}: `del` empties a value, "
+        f"but its key stays in {name}, so "
+        f"{location.format_location(*lookup_line)} would still find it",
         hint=f"declare the map as {name}: Map[..] = Map(removes=True)",
     )
 

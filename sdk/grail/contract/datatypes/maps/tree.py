@@ -20,7 +20,7 @@ from grail.contract.circuits import work
 from grail.contract.datatypes.bytes32.halves import count_elements, split_row
 from grail.contract.datatypes.maps.journal import ARITY, ID_BITS, LEVEL_BITS, MapShape, Numbers
 from grail.errors import DecodeError
-from grail.zk.location import centered
+from grail.zk.location import center_field_element
 from grail.zk.r1cs import MODULUS
 
 RANK_BITS = 250
@@ -270,7 +270,7 @@ class Tree:
                 int.from_bytes(raw[offset + start : offset + stop]) for start, stop in spans
             ]
             if self.shape.removes and not rank:
-                self._leaves.append([centered(numbers[slot])])
+                self._leaves.append([center_field_element(numbers[slot])])
                 free_count += 1
                 continue
             self.entries[key := tuple(row[:key_count])] = tuple(row[key_count:])

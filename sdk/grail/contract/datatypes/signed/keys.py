@@ -12,7 +12,7 @@ from grail.contract.datatypes.values import Id
 from grail.crypto import babyjub
 from grail.crypto.poseidon import poseidon
 from grail.errors import GrailError
-from grail.zk.circuit import Field, existing_circuit
+from grail.zk.circuit import Field, get_circuit
 from grail.zk.gadgets.babyjub import Point
 from grail.zk.gadgets.eddsa import assert_signed
 
@@ -39,7 +39,7 @@ def constrain_signatures(
     message: str, *signatures: tuple[Field, tuple[Field, Field, Field, Field, Field]]
 ) -> None:
     """Constrain each digest to be signed. It comes with the key's x and y, and R's x, y and s."""
-    with existing_circuit(signatures[0][0], *signatures[0][1]).statement(message):
+    with get_circuit(signatures[0][0], *signatures[0][1]).statement(message):
         for digest, (x, y, rx, ry, s) in signatures:
             assert_signed(Point.checked(x, y), digest, Point.checked(rx, ry), s)
 

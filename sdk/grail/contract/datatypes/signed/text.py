@@ -20,7 +20,7 @@ from grail.contract.datatypes.signed.keys import hash_public_key
 from grail.crypto import babyjub
 from grail.errors import GrailError, InvalidInput
 from grail.protocol.charms.app import script_fe
-from grail.runtime.web_wording import advice
+from grail.runtime.web_wording import add_web_wording
 from grail.user_input.pasted_text import joined
 
 PREFIX = "signed:"
@@ -30,7 +30,7 @@ MAX_MESSAGE_LENGTH = 10_000
 
 _PAYLOAD_PATTERN = re.compile(r"[\w.-]+", re.ASCII)
 
-SIGN_HINT = advice(
+SIGN_HINT = add_web_wording(
     "pass the result of wallet.sign(app, message), or of `grail app sign`",
     web="paste the signed message, which its signer gets from Python or `grail app sign`",
 )

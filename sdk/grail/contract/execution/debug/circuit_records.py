@@ -181,7 +181,7 @@ class CircuitCallRecorder:
     def make_unheld_token_error(self, reason: str) -> Unsatisfied:
         """Return the error for tokens that no output can hold. Only the class knows its line."""
         _, file, line = self._locate_rejection()
-        prefix = f"{location.place(file, line)}: " if file else ""
+        prefix = f"{location.format_location(file, line)}: " if file else ""
         return Unsatisfied(escaped(prefix + reason), file=file, line=line)
 
     def _locate_rejection(self) -> tuple[Any, str, int]:
@@ -193,7 +193,11 @@ class CircuitCallRecorder:
     def _make_amount_overflow_error(self, name: str, amount: int) -> AmountTooLarge:
         """Return the overflow error. No constraint checks amounts, so a replay finds the line."""
         call, file, line = self._locate_rejection()
-        prefix = location.place(file, line) if file else f"{self._description.name} {call.name}"
+        prefix = (
+            location.format_location(file, line)
+            if file
+            else f"{self._description.name} {call.name}"
+        )
         amount_text = "a hidden number" if call.has_secrets else f"{amount:,}"
         text = f"{prefix}: {name} would be {amount_text}, which does not fit in 64 bits"
         error = AmountTooLarge(escaped(text), file=file, line=line)

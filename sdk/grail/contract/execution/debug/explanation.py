@@ -39,12 +39,13 @@ def format_failed_statements(
     if without_source is not None:
         step, variables = without_source
         code = step.tb_frame.f_code
-        heading = f"{location.place(code.co_filename, step.tb_lineno)}, in {code.co_name}"
+        heading = f"{location.format_location(code.co_filename, step.tb_lineno)}, in {code.co_name}"
         return "\n".join([heading, *_align_rows(_build_variable_rows(variables, ()))])
     lines = []
     for statement in statements:
         code = statement.frame.f_code
-        lines += [f"{location.place(code.co_filename, statement.node.lineno)}, in {code.co_name}"]
+        place = location.format_location(code.co_filename, statement.node.lineno)
+        lines += [f"{place}, in {code.co_name}"]
         is_last = statement is statements[-1]
         rows = list(_build_operand_rows(statement, is_last=is_last))[:MAX_ROWS]
         rows += _build_variable_rows(statement.variables, [text.strip() for text, _ in rows])

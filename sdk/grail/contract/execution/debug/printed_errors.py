@@ -36,9 +36,11 @@ def blame_print(code: AppCode, error: InvalidInput, helper: FunctionType | None 
             check: Any
             owner, check = plan.checks.find_check(function, node)
             error.hint = (
-                f"{_PREFIX}{location.place(file, node.lineno)} makes `{ast.unparse(node):.60}` "
+                f"{_PREFIX}{location.format_location(file, node.lineno)} makes "
+                f"`{ast.unparse(node):.60}` "
                 f"part of the app, because `{ast.unparse(check):.60}` at "
-                f"{location.place(owner.__code__.co_filename, check.lineno)} may reject or change "
+                f"{location.format_location(owner.__code__.co_filename, check.lineno)} may "
+                "reject or change "
                 "a call. Move that check into the action, or delete it: a print without checks "
                 f"may use any Python. Otherwise, {error.hint}"
             )

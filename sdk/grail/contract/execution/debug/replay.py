@@ -244,10 +244,11 @@ class CallReplay:
         has_secrets = self._call.has_secrets
         filled_message = (has_secrets and self.redact_message(rejection)) or rejection.words
         old_text, new_text = (
-            f"{location.place(error.file, error.line)}: {n}" for n in (message, filled_message)
+            f"{location.format_location(error.file, error.line)}: {n}"
+            for n in (message, filled_message)
         )
         if rejection.raised is not None:  # the circuit has named the `if` above the `raise`
-            new_text = f"{location.place(file, line)}: {filled_message}"
+            new_text = f"{location.format_location(file, line)}: {filled_message}"
             error.file = file
             error.line = line
             error.__cause__ = None if has_secrets else rejection.raised

@@ -26,16 +26,25 @@ from grail.contract.execution.debug.explanation import format_recorded_value
 from grail.contract.execution.debug.recorded import CoinNumbers, Effects, Recorded, is_secret
 from grail.contract.execution.debug.recorder import ExecutedStatement, Operand
 from grail.contract.execution.plain.numbers import RoundedUp
-from grail.display import LINE, Cell, Html, Renderable, amount, html_table, tag, text_table
-from grail.display import text_of as cell_text
+from grail.display import (
+    LINE,
+    Cell,
+    Html,
+    Renderable,
+    format_amount,
+    render_html_table,
+    tag,
+    text_table,
+)
+from grail.display import format_cell_text as cell_text
 from grail.display.amounts import (
     NO_DECIMALS,
     NO_LIMIT,
     NO_LIMIT_TEXT,
     Denomination,
     Denominations,
-    amount_cell,
-    amount_or_no_limit,
+    format_amount_or_no_limit,
+    make_amount_cell,
 )
 from grail.errors import InvalidInput, Unsatisfied, escaped
 from grail.markup import NumberText, card
@@ -110,7 +119,7 @@ class CallTrace(Renderable):
     def _format_value(self, kind: str, name: str, value: Value) -> Cell:
         token = self._get_token(kind, name)
         if token is not None and type(value) is int:
-            return NumberText(amount_or_no_limit(value, token))
+            return NumberText(format_amount_or_no_limit(value, token))
         return _to_cell(value)
 
     def _format_entry(self, name: str, value: Value) -> Cell:
@@ -149,7 +158,7 @@ class CallTrace(Renderable):
         yield "maps", head, [row[: len(head)] for row in entries]
         verbs = {True: "gets", False: "pays"}
         payment_rows = [
-            (f"{party} {verbs[n > 0]}", amount(abs(n), self.denominations.of(token)))
+            (f"{party} {verbs[n > 0]}", format_amount(abs(n), self.denominations.of(token)))
             for party, token, n in self.payments
         ]
         results = [*payment_rows, *(("emits", event) for event in self.events)]
@@ -167,7 +176,8 @@ class CallTrace(Renderable):
             return name, *amounts, _format_change(change, declared)
         token = self.denominations.of(name.partition("holds ")[2])
         cells = [
-            amount_cell(value, token) if type(value) is int else _to_cell(value) for value in change
+            make_amount_cell(value, token) if type(value) is int else _to_cell(value)
+            for value in change
         ]
         return name, *cells, _format_change(change, token)
 
@@ -185,7 +195,7 @@ class CallTrace(Renderable):
             self._truncate_lines(), lambda n: (n.file, n.function)
         ):
             lines = list(group)
-            yield f"{location.place(file, lines[0].line)}, in {function}", lines
+            yield f"{location.format_location(file, lines[0].line)}, in {function}", lines
 
     def __str__(self) -> str:
         text = []
@@ -217,7 +227,9 @@ class CallTrace(Renderable):
             rows
         )
         sections += [
-            (name, html_table(head, rows)) for name, head, rows in self._build_tables() if rows
+            (name, render_html_table(head, rows))
+            for name, head, rows in self._build_tables()
+            if rows
         ]
         return [*super()._render_parts(), *(render_collapsible(*section) for section in sections)]
 

@@ -12,7 +12,7 @@ from typing import cast
 from grail.contract.datatypes.values import I64, U128, Number, Signed, as_signed
 from grail.contract.execution.plain import numbers
 from grail.contract.execution.plain.refusal import Refusal
-from grail.contract.language.running import branch_decider, current_plain_call, misused
+from grail.contract.language.running import branch_decider, current_plain_call, raise_misuse
 from grail.zk import location
 from grail.zk.circuit import Field
 from grail.zk.gadgets import exponential
@@ -52,10 +52,14 @@ def _apply_fixed_point(
 ) -> int:
     """Apply a function, and return the kind of number that the running code computes with."""
     if type(round_up) is not bool:
-        misused("round_up must be True or False", "for a condition, choose a result with where()")
+        raise_misuse(
+            "round_up must be True or False", "for a condition, choose a result with where()"
+        )
     for argument in arguments:
         if isinstance(argument, float):
-            misused(f"{argument} is a float", "pass an integer with 18 decimals: 0.5 is 5 * 10**17")
+            raise_misuse(
+                f"{argument} is a float", "pass an integer with 18 decimals: 0.5 is 5 * 10**17"
+            )
     is_plain = current_plain_call.get() is not None
     operands = [
         int(numbers.to_signed(argument)) if is_plain else _convert_operand(argument)
@@ -66,7 +70,9 @@ def _apply_fixed_point(
     except OutOfRange as error:
         if is_plain:
             raise Refusal(error.message, error.values) from None
-        raise location.unsatisfied(error.message, *location.app_line(), error.values) from None
+        raise location.make_unsatisfied_error(
+            error.message, *location.find_app_line(), error.values
+        ) from None
     if is_plain:
         return (numbers.Signed if is_signed else numbers.Unsigned)(cast(int, result))
     if isinstance(result, int) and branch_decider.get(None) is None:
@@ -78,7 +84,7 @@ def _convert_operand(value: object) -> Value:
     if isinstance(value, Integral) and not isinstance(value, bool):  # also NumPy's integers
         value = int(value)
     field = as_signed(value).field
-    return location.centered(field.value) if field.is_constant else field
+    return location.center_field_element(field.value) if field.is_constant else field
 
 
 def _wrap_traced_result(result: Value, *, is_signed: bool) -> Number:

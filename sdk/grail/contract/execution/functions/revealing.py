@@ -19,14 +19,14 @@ from grail.contract.datatypes.values import (
 from grail.contract.execution.merging.numbers import Kind, Mixed, Part, split_by_kind
 from grail.contract.execution.plain.ids import PlainId
 from grail.contract.execution.plain.numbers import Truth, to_condition
-from grail.contract.language.public_names import described
+from grail.contract.language.public_names import describe_app_value
 from grail.contract.language.running import (
     branch_decider,
     current_plain_call,
     find_kind_dispatcher,
-    misused,
+    raise_misuse,
 )
-from grail.zk.circuit import Field, existing_circuit
+from grail.zk.circuit import Field, get_circuit
 from grail.zk.gadgets.bits import Bool
 from grail.zk.gadgets.integers import UInt
 from grail.zk.gadgets.signed import SInt
@@ -106,8 +106,9 @@ def _reveal_id(value: Id) -> Id:
 
 
 def _reject_value(value: object) -> NoReturn:
-    misused(
-        f"grail.reveal got {described(value)}, expected one value such as a number or a bool",
+    raise_misuse(
+        f"grail.reveal got {describe_app_value(value)}, "
+        "expected one value such as a number or a bool",
         "reveal the parts of a record or a list one by one; of a secret, reveal its .number",
     )
 
@@ -116,7 +117,7 @@ def _copy_as_revealed(value: Field) -> Field:
     """Return a copy with its own register, so that other uses of the value stay private."""
     if value.is_constant:
         return value
-    circuit = existing_circuit(value)
+    circuit = get_circuit(value)
     key = frozenset(value.terms.items())
     if key not in circuit.revealed:  # only once, so that a map sees both uses as one key
         with circuit.guarded(None):

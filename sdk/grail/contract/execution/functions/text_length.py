@@ -23,7 +23,7 @@ from grail.contract.datatypes.values import Number, Text
 from grail.contract.execution.plain.ids import PlainText
 from grail.contract.execution.plain.numbers import Unsigned
 from grail.contract.reflection.instructions import summarize_bytecode
-from grail.zk.circuit import Field, existing_circuit
+from grail.zk.circuit import Field, get_circuit
 from grail.zk.gadgets.bits import decompose, is_zero
 from grail.zk.gadgets.integers import UInt
 
@@ -57,7 +57,7 @@ def count_traced_characters(text: Field, width: int = ID_BITS) -> Field:
     """Count a string's characters in a circuit, as `count_characters` does."""
     if text.is_constant:
         return Field.constant(count_characters(text.value))
-    circuit = existing_circuit(text)
+    circuit = get_circuit(text)
     count = Field.constant(0)
     with circuit.statement(NO_TEXT):
         bits = decompose(text, width)

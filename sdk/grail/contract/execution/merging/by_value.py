@@ -28,7 +28,7 @@ from grail.contract.execution.merging.numbers import (
 from grail.contract.execution.merging.plan import get_merge_origins
 from grail.contract.execution.traced.refusals import RefusedHere
 from grail.contract.language.over_limit import OverLimit
-from grail.contract.language.running import NO_ITEM, get_flow, misused
+from grail.contract.language.running import NO_ITEM, get_flow, raise_misuse
 from grail.zk import location
 
 MAX_TABLE_SIZE = 1_024
@@ -72,7 +72,7 @@ def operand(value: Any) -> Any:
 def arithmetic(name: str, left: Any, right: Any) -> Any:
     """Apply the function of `operator` with this name."""
     if may_be_bool(left) and isinstance(right, Number) and list(split_by_kind(right)) != [Kind.INT]:
-        misused(  # `bool.__mul__` would compute it in a simulation, without the app's checks
+        raise_misuse(  # `bool.__mul__` would compute it in a simulation, without the app's checks
             "the result of `in`, `not` or bool() cannot be the left operand with an app's number",
             "convert it first, as in int(not done) * amount",
         )
@@ -106,7 +106,7 @@ def is_symbolic(key: object) -> bool:
 
 
 def _reject_missing_item() -> NoReturn:
-    raise RefusedHere(NO_ITEM, *location.app_line())
+    raise RefusedHere(NO_ITEM, *location.find_app_line())
 
 
 def look_up_symbolic_key(
@@ -117,7 +117,7 @@ def look_up_symbolic_key(
 ) -> Any:
     """Return the item of a dict, a tuple, a list or a range. `equal` compares two keys."""
     if len(table) > MAX_TABLE_SIZE:
-        misused(
+        raise_misuse(
             f"the table has {len(table):,} items, expected at most {MAX_TABLE_SIZE:,}",
             "store the items in a Map, and pass its entries to deploy()",
             OverLimit,
@@ -142,10 +142,12 @@ def look_up_symbolic_key(
 def convert_to_index(number: Any) -> Any:
     """Convert a number to an index. As in a simulation, this does not round a quotient."""
     if not isinstance(number, Number | int):
-        misused("the index of a tuple or a list must be a number", "for other keys, write a dict")
+        raise_misuse(
+            "the index of a tuple or a list must be a number", "for other keys, write a dict"
+        )
     parts = {**split_by_kind(number)}
     if part := parts.get(Kind.UNSIGNED):
         if part.number._was_paid:  # noqa: SLF001 -- public names belong to the app's methods
-            misused("this number is a quotient that was rounded up", "write U64(..) around it")
+            raise_misuse("this number is a quotient that was rounded up", "write U64(..) around it")
         parts[Kind.UNSIGNED] = Part(part.when, Number(part.number._uint))  # noqa: SLF001
     return combine_kinds(parts, get_merge_origins(number))

@@ -25,7 +25,7 @@ def identity(value: Any = None) -> Any:
 
 def reject_call(message: object) -> NoReturn:
     """Reject every call that reaches the running line."""
-    raise RefusedHere(clean_message(str(message)) or "does not hold", *location.app_line())
+    raise RefusedHere(clean_message(str(message)) or "does not hold", *location.find_app_line())
 
 
 def truth(value: Any) -> Condition | bool:

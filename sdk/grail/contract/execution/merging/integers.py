@@ -16,7 +16,7 @@ from grail.contract.execution.merging import by_value
 from grail.contract.execution.merging.numbers import ONE, ZERO, Kind, Mixed, Part, combine_kinds
 from grail.contract.execution.merging.plan import get_merge_origins
 from grail.contract.language import int_hints
-from grail.contract.language.running import NEGATIVE_ROOT, misused
+from grail.contract.language.running import NEGATIVE_ROOT, raise_misuse
 from grail.zk.gadgets.bits import Bool, decompose
 from grail.zk.gadgets.integers import UInt, square_root
 from grail.zk.gadgets.signed import LIMIT
@@ -37,13 +37,13 @@ def _read_number(value: object) -> Number:
     if isinstance(number, Mixed):
         single_kind = number._to_comparable()  # noqa: SLF001 -- public names are the author's
     if single_kind is None:
-        misused(_TOO_LARGE, _TOO_LARGE_HINT)
+        raise_misuse(_TOO_LARGE, _TOO_LARGE_HINT)
     return single_kind
 
 
 def _as_python_int(number: Number, argument: object) -> Any:
     if not isinstance(number, Signed) and number.uint.bound >= LIMIT:
-        misused(_TOO_LARGE, _TOO_LARGE_HINT)
+        raise_misuse(_TOO_LARGE, _TOO_LARGE_HINT)
     origins = get_merge_origins(argument) | {_COMPUTED}
     return combine_kinds({Kind.INT: Part(ONE, Signed(number))}, origins)
 
@@ -91,14 +91,14 @@ def _call_on_constants(function: Any, hint: str, /, *args: object, **kwargs: obj
     for argument in (*args, *kwargs.values()):
         if isinstance(argument, Number):
             message = f"{function.__name__}() needs numbers that are known when the app is compiled"
-            misused(message, hint)
+            raise_misuse(message, hint)
     return function(*args, **kwargs)
 
 
 def _convert_from_bytes(data: Any, /, *args: Any, **kwargs: Any) -> int:
     items = tuple(data) if isinstance(data, list) else data
     if by_value.is_symbolic(items):
-        misused(
+        raise_misuse(
             "int.from_bytes() needs bytes that are known when the app is compiled",
             int_hints.ATTRIBUTE_HINTS["from_bytes"],
         )

@@ -20,7 +20,7 @@ from grail.contract.execution.merging import by_value
 from grail.contract.execution.merging.conditions import branch, identity, reject_call
 from grail.contract.execution.merging.lookups import find_item_index
 from grail.contract.language.over_limit import OverLimit
-from grail.contract.language.running import NO_ITEM, get_flow, misused
+from grail.contract.language.running import NO_ITEM, get_flow, raise_misuse
 
 MAX_SLICE_LENGTHS = 8
 """Maximum number of lengths that a slice may have. Each needs one of the method's circuits."""
@@ -101,7 +101,7 @@ def read_slice(
     if not is_sequence or not by_value.is_symbolic((start, stop)):
         return reduce(items[start:stop:step])
     if len(items) > by_value.MAX_TABLE_SIZE:
-        misused(
+        raise_misuse(
             f"the table has {len(items):,} items, expected at most {by_value.MAX_TABLE_SIZE:,}",
             "store the items in a Map, and pass its entries to deploy()",
             OverLimit,
@@ -110,7 +110,7 @@ def read_slice(
     stops = _Position(stop, len(items))
     case_count = len(starts.cases) * len(stops.cases)
     if min(len(starts.cases), len(stops.cases)) > 1 and case_count > by_value.MAX_TABLE_SIZE:
-        misused(
+        raise_misuse(
             f"this slice has {case_count:,} (start, stop) pairs, expected at most "
             f"{by_value.MAX_TABLE_SIZE:,}",
             _LOOP_HINT,
@@ -131,7 +131,7 @@ def read_slice(
 def _check_length_count(indices: range, starts: _Position, stops: _Position, step: Any) -> None:
     lengths = {len(indices[start:stop:step]) for start in starts.cases for stop in stops.cases}
     if len(lengths) > MAX_SLICE_LENGTHS:
-        misused(
+        raise_misuse(
             f"this slice may have {len(lengths)} lengths, expected at most {MAX_SLICE_LENGTHS}",
             f"pass it directly to sum, min, max, any, all or len; or {_LOOP_HINT}",
             OverLimit,

@@ -29,7 +29,7 @@ class CoinBalances(list[Any]):
         return self.others.get(slot, ZERO) if type(slot) is Other else super().__getitem__(slot)
 
     def __setitem__(self, slot: Any, units: Any) -> None:
-        self.lines[slot] = location.app_line()
+        self.lines[slot] = location.find_app_line()
         if type(slot) is Other:
             self.others[slot] = units
         else:

@@ -26,8 +26,8 @@ from grail.contract.execution.plain.ids import (
 from grail.contract.execution.plain.numbers import NO, YES, Truth, Unsigned, finalize_number, to_u64
 from grail.contract.execution.plain.refusal import Refusal
 from grail.contract.execution.price import WRONG_ORACLE, WRONG_SCOPE, AgreedPrice, Price
-from grail.contract.language.public_names import described
-from grail.contract.language.running import current_plain_call, get_plain_call, misused
+from grail.contract.language.public_names import describe_app_value
+from grail.contract.language.running import current_plain_call, get_plain_call, raise_misuse
 from grail.crypto.poseidon import poseidon
 from grail.errors import InvalidInput
 from grail.zk.r1cs import MODULUS
@@ -157,8 +157,8 @@ def _to_field_element(part: object) -> int:
     if isinstance(part, Truth | bool | Digest):
         return int(part)
     if not isinstance(part, int) or (type(part) is int and not -BIAS <= part < 1 << ID_BITS):
-        misused(
-            f"grail.hash got {described(part)}, which it cannot hash",
+        raise_misuse(
+            f"grail.hash got {describe_app_value(part)}, which it cannot hash",
             "pass integers, bools, strings, owners, notes or hashes, or records or lists of them",
         )
     return int(finalize_number(part)) % MODULUS

@@ -12,11 +12,11 @@ from grail.contract.app_class.utxo_classes import (
     SATS,
     Held,
     check_assignable,
-    defaults_of,
-    fields_of,
+    get_field_defaults,
     get_field_wrappers,
-    maps_of,
-    several_of,
+    get_fields,
+    get_list_fields,
+    get_maps,
 )
 from grail.contract.datatypes.composites.fields import construct_coin
 from grail.contract.datatypes.list_fields import Item
@@ -26,7 +26,7 @@ from grail.contract.execution.plain.ids import PlainOwner, PlainToken
 from grail.contract.execution.plain.lists import PlainListField
 from grail.contract.execution.plain.numbers import NO, YES, ZERO, Unsigned
 from grail.contract.execution.plain.refusal import Refusal
-from grail.contract.language.running import current_plain_call, misused
+from grail.contract.language.running import current_plain_call, raise_misuse
 from grail.errors import InvalidInput
 from grail.zk import location
 
@@ -71,7 +71,7 @@ class Places(dict[object, int]):
         if (slot := self.find(token)) is not None:
             return slot
         if not isinstance(token, PlainToken):
-            misused(
+            raise_misuse(
                 f"{token!r:.40} is not a token from one of the app's fields",
                 "add a field of type Token to the app, and pass that field",
             )
@@ -91,16 +91,16 @@ class Kind:
         self.number = number
         self.held = user_class
         self.plain = plain_class
-        self.classes = fields_of(user_class)
+        self.classes = get_fields(user_class)
         self.names = tuple(self.classes)
         self.fields = {n: (index, types[t]) for index, (n, t) in enumerate(self.classes.items())}
         self.lists: dict[str, PlainListField] = {}
-        for name, list_field in several_of(user_class).items():
+        for name, list_field in get_list_fields(user_class).items():
             if list_field.names:
                 offset, item_type = self.fields[list_field.names[0]]
                 self.lists[name] = PlainListField(list_field, item_type, offset)
         self.defaults: dict[str, Any] = {}
-        for name, default in defaults_of(user_class).items():
+        for name, default in get_field_defaults(user_class).items():
             copied_default = getattr(plain_class, name, default)
             # For an item of a list, the class has a descriptor in place of the default.
             self.defaults[name] = default if isinstance(copied_default, Item) else copied_default
@@ -108,7 +108,7 @@ class Kind:
             item for container in self.lists.values() for item in container.of.names
         }
         container_fields |= {
-            name for container in maps_of(user_class).values() for name in container.fields
+            name for container in get_maps(user_class).values() for name in container.fields
         }
         scalar_fields = {
             name: field for name, field in self.fields.items() if name not in container_fields
@@ -205,7 +205,7 @@ class PlainHeld:
         kind: Kind | None = vars(cls).get("_grail_kind")
         if kind is None:
             message = f"{cls.__name__} is not a coin of this app"
-            misused(message, "define the coin's class inside the app's class")
+            raise_misuse(message, "define the coin's class inside the app's class")
         _set_stored(coin := _new_object(cls), [0] * len(kind.names))
         return coin
 
@@ -222,7 +222,7 @@ class PlainHeld:
         }
         fields = kind.defaults | field_values | items
         if mismatched_names := sorted(set(kind.names) ^ set(fields)):
-            misused(
+            raise_misuse(
                 f"{type(self).__name__}: {', '.join(mismatched_names)} missing or unknown",
                 f"pass exactly these fields: {', '.join(kind.names)}",
             )
@@ -232,7 +232,7 @@ class PlainHeld:
             initial_items = [vars(self).pop(item) for item in list_field.of.names]
             list_field.bind(
                 self, list_values.get(name, initial_items)
-            ).assigned_at = location.app_line()
+            ).assigned_at = location.find_app_line()
 
     def __setattr__(self, name: str, value: object) -> None:
         if (field := self._grail_kind.assignable.get(name)) is None:
@@ -280,7 +280,7 @@ def _assign_compound_field(coin: PlainHeld, name: str, value: object) -> None:
         return  # `+=` has changed a list in place
     if name in kind.lists:
         kind.lists[name].of.check_changeable()
-        kind.lists[name].bind(coin, value).assigned_at = location.app_line()
+        kind.lists[name].bind(coin, value).assigned_at = location.find_app_line()
         return
     for list_name, list_field in kind.lists.items():
         if name in list_field.of.names:

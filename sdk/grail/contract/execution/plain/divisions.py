@@ -17,7 +17,7 @@ from grail.contract.circuits.work import PER_RUN, charge_cost
 from grail.contract.compiled.description import Description
 from grail.contract.execution import branches
 from grail.contract.language.division import DIVISION
-from grail.contract.language.running import misused
+from grail.contract.language.running import raise_misuse
 from grail.errors import InvalidInput
 from grail.zk import location
 
@@ -47,9 +47,9 @@ class Divisions:
             # outside the running call
             self._lines[method] = Context().run(self._find_division_lines, method)
         narrow, wide = self._lines[method]
-        line = location.app_line()
+        line = location.find_app_line()
         if line in narrow and line in wide:
-            misused(
+            raise_misuse(
                 "this mul_div exceeds 64 bits, and plain Python cannot tell whether its circuit "
                 "allows that",
                 "put the mul_div on its own line; or use a U128 in the app, which lifts the limit",

@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from grail.calls.user_warnings import warn_once
 from grail.contract.app_class.utxo_classes import MainUtxo
-from grail.contract.circuits.compiler import compiler_digest
+from grail.contract.circuits.compiler import compute_compiler_digest
 from grail.contract.execution.plain.frozen import Code, Constants
 from grail.contract.execution.plain.summary import ClassSummary
 from grail.contract.reflection import source
@@ -188,7 +188,7 @@ def warn_if_summary_differs(saved: Rules, current: Rules, summary: ClassSummary)
         return
     name = saved.app.__name__
     has_same_bytecode = (saved.python, saved.code) == (current.python, current.code)
-    is_code_comparable = has_same_bytecode and saved.compiler == compiler_digest()
+    is_code_comparable = has_same_bytecode and saved.compiler == compute_compiler_digest()
     hint = "Hint: keep such a value in a field, or in a global int, str, list or dict"
     if changed := summary.list_changed_constants(saved.summary):
         message = (

@@ -32,7 +32,7 @@ from grail.contract.execution.plain.constants import COLLECTIONS, SCALARS, is_pl
 from grail.contract.execution.plain.numbers import Member, defer_arithmetic
 from grail.contract.reflection import source
 from grail.contract.reflection.instructions import summarize_bytecode
-from grail.contract.reflection.source_text import text_of
+from grail.contract.reflection.source_text import read_source_text
 from grail.contract.reflection.value_parts import is_reserved, is_table
 
 _NOT_COPIED = frozenset({"__dict__", "__weakref__", "__init_subclass__", "__slots__", "_abc_impl"})
@@ -91,7 +91,7 @@ class ClassCopier:
     def collect_code(self) -> Code:
         """Return the functions that have been copied."""
         files = {function.__code__.co_filename: function.__code__ for function in self.functions}
-        texts = {file: text_of(code) for file, code in files.items()}
+        texts = {file: read_source_text(code) for file, code in files.items()}
         copies = {f: self._copies[id(f)] for f in self._originals if isinstance(f, FunctionType)}
         return Code(self.functions, texts, self._has_debug_code, copies)
 

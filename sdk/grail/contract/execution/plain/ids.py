@@ -14,9 +14,15 @@ from grail.contract.datatypes.declarations.app_values import app_in, get_app_act
 from grail.contract.datatypes.values import NOBODY
 from grail.contract.execution.plain.numbers import NO, YES
 from grail.contract.execution.plain.refusal import Refusal, is_inspecting
-from grail.contract.language.public_names import mistyped, type_name
-from grail.contract.language.running import as_owner, current_plain_call, misused
-from grail.contract.language.texts import MAX_LONG_TEXT, MAX_TEXT, text_number, text_of, too_long
+from grail.contract.language.public_names import get_public_type_name, mistyped
+from grail.contract.language.running import as_owner, current_plain_call, raise_misuse
+from grail.contract.language.texts import (
+    MAX_LONG_TEXT,
+    MAX_TEXT,
+    encode_text_as_number,
+    text_of,
+    too_long,
+)
 from grail.runtime.copying import Immutable
 
 NameOf = Callable[[str, int], str]
@@ -47,7 +53,7 @@ class PlainId(Immutable):
     def assigned(cls, value: object) -> Self:
         """Return a value of this type. Raises `InvalidInput` with the line for another type."""
         if not isinstance(value, cls):
-            misused(*mistyped(value, type_name(cls)))
+            raise_misuse(*mistyped(value, get_public_type_name(cls)))
         return value
 
     def __eq__(self, other: object) -> Any:
@@ -237,14 +243,14 @@ class PlainText(str):
         if isinstance(value, cls):
             return value
         if not isinstance(value, str):
-            misused(*mistyped(value, "str"))
-        text_number(value)
+            raise_misuse(*mistyped(value, "str"))
+        encode_text_as_number(value)
         return cls(value)
 
     @property
     def number(self) -> int:
         """The string as a field element. An undecodable element is shown as 64 hex digits."""
-        return int(self, 16) if len(self) == 64 else text_number(self)
+        return int(self, 16) if len(self) == 64 else encode_text_as_number(self)
 
     def __eq__(self, other: object) -> Any:
         if type(other) is not PlainText and is_inspecting():
@@ -275,7 +281,7 @@ class PlainLongText(PlainText):
     def fit_to_size(cls, size: int, value: object) -> Self:
         """Convert any string. Raises `InvalidInput` for a constant that is too long."""
         if isinstance(value, str) and not isinstance(value, PlainText):
-            return cls.of(size, text_number(value, size))
+            return cls.of(size, encode_text_as_number(value, size))
         number = (value if isinstance(value, PlainText) else PlainText.assigned(value)).number
         if number >> 8 * size:
             raise Refusal(too_long(size))

@@ -21,7 +21,7 @@ from grail.contract.datatypes.bytes32.traced import Split
 from grail.contract.datatypes.composites.enums import Choice
 from grail.contract.datatypes.composites.runs import get_original_class
 from grail.contract.datatypes.declarations.app_values import make_app_id_class
-from grail.contract.datatypes.declarations.methods import place
+from grail.contract.datatypes.declarations.methods import locate_method
 from grail.contract.datatypes.values import Id, Text, Token
 from grail.contract.execution.plain import numbers
 from grail.contract.execution.plain.around import (
@@ -41,7 +41,7 @@ from grail.contract.execution.plain.other_apps import (
     settle_nested_call,
 )
 from grail.contract.execution.plain.refusal import Refusal
-from grail.contract.language.running import get_plain_call, misused
+from grail.contract.language.running import get_plain_call, raise_misuse
 
 _callers: ContextVar[tuple[int, ...]] = ContextVar("callers", default=())
 """The apps that wait for the answer of a call through an interface."""
@@ -172,7 +172,7 @@ def check_unique_children(runs: Sequence[PlainCall]) -> None:
     """Raise `InvalidInput` if two of the runs of one transaction deploy the same class."""
     apps = [run.inputs[0].layout.app for run in runs if run._deploys]
     for app in (app for app in apps if apps.count(app) > 1):
-        misused(*rules.explain_duplicate_child(app.__name__))
+        raise_misuse(*rules.explain_duplicate_child(app.__name__))
 
 
 def convert_interface_result(tx: PlainCall, signature: ActionSignature) -> object:
@@ -192,7 +192,7 @@ def _warn_of_swapped_results(app: type, signature: ActionSignature, return_type:
         # With its module's registry, Python shows the warning once, and not for each call.
         registry = method.__globals__.setdefault("__warningregistry__", {})
         warnings.warn_explicit(
-            f"{place(method)}: {text}",
+            f"{locate_method(method)}: {text}",
             UserWarning,
             code.co_filename,
             code.co_firstlineno,

@@ -25,7 +25,7 @@ from grail.contract.execution.plain.refusal import FailedComparison, Refusal, is
 from grail.contract.language.known_values import to_python
 from grail.contract.language.powers import require_constant_base
 from grail.contract.language.public_names import mistyped
-from grail.contract.language.running import current_plain_call, misused
+from grail.contract.language.running import current_plain_call, raise_misuse
 from grail.display.notebook import print_status_line
 from grail.runtime.copying import Immutable
 from grail.zk import location
@@ -286,9 +286,9 @@ def convert_known_value(value: Any) -> Any:
 
 def _raise_not_a_number(value: object) -> NoReturn:
     if isinstance(getattr(value, "TYPE", None), str) and hasattr(value, "number"):
-        misused(*mistyped(value, "a number"))
+        raise_misuse(*mistyped(value, "a number"))
     values.as_number(bool(value) if isinstance(value, Truth) else value)
-    misused("got a circuit value in plain Python", "create numbers inside the method")
+    raise_misuse("got a circuit value in plain Python", "create numbers inside the method")
 
 
 def is_signed(number: Any) -> bool:
@@ -330,7 +330,7 @@ def round_quotient_up(value: Any) -> Any:
             if call.is_looking:
                 return Unsigned(int(value) + 1)
             if call.printed and any(value is printed_quotient for printed_quotient in call.printed):
-                source_location = location.place(*location.app_line())
+                source_location = location.format_location(*location.find_app_line())
                 floor = int(value)
                 print_status_line(
                     f"{source_location}: the printed {floor:,} is rounded up to {floor + 1:,} here"

@@ -134,10 +134,15 @@ class Refusal(Exception):
             assert call is not None
             redacted_text = call.replay.redact_message(self)
             text, values = (text, values) if redacted_text is None else (redacted_text, {})
-        error = location.unsatisfied(text, *self._find_blamed_line(steps), values, kind=self.kind)
+        error = location.make_unsatisfied_error(
+            text, *self._find_blamed_line(steps), values, kind=self.kind
+        )
         add_zero_payout_hint(error, self.message)
         if self.callers:
-            lines = (f"called at {location.place(*caller_line)}" for caller_line in self.callers)
+            lines = (
+                f"called at {location.format_location(*caller_line)}"
+                for caller_line in self.callers
+            )
             error.args = ("; ".join([error.args[0], *lines]),)
         if error.kind is RefusalKind.AMOUNT:
             error = AmountTooLarge(str(error), file=error.file, line=error.line, values=values)

@@ -144,7 +144,7 @@ class CalleeRun(TracedCall):
             require_fork("a condition inside a function of Python or the SDK")
             self._answer_if_implied(condition)
         if condition.answer is None:
-            line = location.app_line()
+            line = location.find_app_line()
             if all(line != known_line for _, known_line in self.callee_branches):
                 self.callee_branches.append((self._layout.app.__name__, line))
             self.decisions.append(self._outer._decide_branch(condition))

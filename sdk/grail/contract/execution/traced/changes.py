@@ -11,10 +11,10 @@ from collections.abc import Sequence
 from grail.contract.app_class.utxo_classes import (
     SATS,
     Held,
-    fields_of,
-    maps_of,
-    several_of,
-    units_of,
+    get_coin_units,
+    get_fields,
+    get_list_fields,
+    get_maps,
 )
 from grail.contract.datatypes.bytes32.long_texts import choose_text_class
 from grail.contract.datatypes.bytes32.traced import Split
@@ -51,11 +51,11 @@ class Changes:
     def __init__(self, main_utxo: Held, coins: Sequence[Held]) -> None:
         self.main_utxo = main_utxo
         self.coins = coins
-        self._units = {ref: _list_terms(units) for ref, units in units_of(main_utxo).items()}
+        self._units = {ref: _list_terms(units) for ref, units in get_coin_units(main_utxo).items()}
         initial_values = {
             (id(coin), name): get_raw_attribute(coin, name)
             for coin in (main_utxo, *coins)
-            for name in (*fields_of(type(coin)), *several_of(type(coin)))
+            for name in (*get_fields(type(coin)), *get_list_fields(type(coin)))
         }
         self._first = initial_values
         self._terms = {key: _list_terms(value) for key, value in initial_values.items()}
@@ -67,7 +67,7 @@ class Changes:
 
     def may_change_field(self, coin: Held, name: str) -> bool:
         """Whether the action may have changed a field, a list or a map."""
-        if name in maps_of(type(coin)):
+        if name in get_maps(type(coin)):
             return vars(coin)[name]._written_at is not None
         key = id(coin), name
         # A list may have been changed in place, or replaced by another.
@@ -76,7 +76,7 @@ class Changes:
 
     def may_change_holdings(self, *, sats: bool) -> bool:
         """Whether the action may have changed the main UTXO's sats, or else its tokens."""
-        holdings = units_of(self.main_utxo).items()
+        holdings = get_coin_units(self.main_utxo).items()
         return any(
             _list_terms(n) != self._units[ref] for ref, n in holdings if (ref is SATS) == sats
         )
@@ -84,7 +84,7 @@ class Changes:
     def may_change_main_utxo(self) -> bool:
         """Whether the action may have changed anything in the main UTXO."""
         app = type(self.main_utxo)
-        names = (*fields_of(app), *several_of(app), *maps_of(app))
+        names = (*get_fields(app), *get_list_fields(app), *get_maps(app))
         if self.may_change_holdings(sats=True) or self.may_change_holdings(sats=False):
             return True
         return any(self.may_change_field(self.main_utxo, name) for name in names)

@@ -9,8 +9,8 @@ from grail.contract.app_class.other_apps import reads, rules
 from grail.contract.app_class.other_apps.reads import OtherList
 from grail.contract.app_class.utxo_classes import (
     Held,
-    fields_of,
-    several_of,
+    get_fields,
+    get_list_fields,
 )
 from grail.contract.datatypes.bytes32.halves import list_high_field_names
 from grail.contract.datatypes.bytes32.traced import Split
@@ -20,7 +20,7 @@ from grail.contract.execution.traced.callee_runs import (
 )
 from grail.contract.execution.traced.changes import Changes
 from grail.contract.execution.traced.protocols import Facts
-from grail.contract.language.running import misused, require_fork
+from grail.contract.language.running import raise_misuse, require_fork
 from grail.zk import location
 from grail.zk.circuit import Field
 
@@ -48,15 +48,17 @@ class OtherCoin:
         return reads.wrap_foreign_field(self._held, name, self._read_raw_field(name))
 
     def _read_raw_field(self, name: str) -> Any:
-        if name in several_of(self._held):
+        if name in get_list_fields(self._held):
             return self._read_list(name)
-        if name not in fields_of(self._held):
-            fields = ", ".join(fields_of(self._held))
-            misused(f"{self._name}.{name} is not a field of this coin", f"read one of: {fields}")
+        if name not in get_fields(self._held):
+            fields = ", ".join(get_fields(self._held))
+            raise_misuse(
+                f"{self._name}.{name} is not a field of this coin", f"read one of: {fields}"
+            )
         if change := self._find_change(name):
             return strip_token_ref(get_raw_attribute(change[1], name))
-        vars(self).setdefault("_read_at", location.app_line())
-        if issubclass(type_ := fields_of(self._held)[name], Split):
+        vars(self).setdefault("_read_at", location.find_app_line())
+        if issubclass(type_ := get_fields(self._held)[name], Split):
             return type_.of(
                 *map(self._read_field_input, (*list_high_field_names(name, type_.COUNT), name))
             )
@@ -67,7 +69,7 @@ class OtherCoin:
         return change if change and change[0].may_change_field(change[1], name) else None
 
     def _read_list(self, name: str) -> OtherList:
-        items = [getattr(self, item) for item in several_of(self._held)[name].names]
+        items = [getattr(self, item) for item in get_list_fields(self._held)[name].names]
         was_taken = self._taken is not None
 
         def access_list(access: Callable[[Any], Any]) -> Any:

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 from grail.contract.app_class.layout import Layout
-from grail.contract.app_class.utxo_classes import CARRIER, SATS, fields_of, units_of
+from grail.contract.app_class.utxo_classes import CARRIER, SATS, get_coin_units, get_fields
 from grail.contract.circuits import zkapp
 from grail.contract.circuits.view import Transaction
 from grail.contract.execution.traced.call import TracedCall
@@ -27,7 +27,7 @@ def declare_action(layout: Layout, rule: Callable[..., None], call: TracedCall, 
         pays=len(call.paid),
         pay_tokens=_list_payment_tokens(layout, call),
         rows=len(call.answered),
-        terms=len(fields_of(type(call.answered[0]))) if call.answered else 0,
+        terms=len(get_fields(type(call.answered[0]))) if call.answered else 0,
         row_tokens=layout.tokens if call.answered else (),
         signers=int(Name.SIGNER in call.known),
         fresh=Name.FRESH in call.known,
@@ -58,9 +58,13 @@ def constrain_outcome(layout: Layout, name: str, call: TracedCall, facts: Transa
         supply_with_minted = before + call.minted.element
         supply_with_minted.assert_equal(after + call.burned.element, "another supply")
     for row, coin in zip(facts.rows if call.answered else (), call.answered, strict=True):
-        row.sats_paid.unchecked.assert_equal(units_of(coin)[SATS].element, "other sats to an owner")
+        row.sats_paid.unchecked.assert_equal(
+            get_coin_units(coin)[SATS].element, "other sats to an owner"
+        )
         for ref, paid in zip(layout.tokens, row.units_paid, strict=True):
-            paid.unchecked.assert_equal(units_of(coin)[ref].element, "another amount to an owner")
+            paid.unchecked.assert_equal(
+                get_coin_units(coin)[ref].element, "another amount to an owner"
+            )
     for i, (to, units) in enumerate(call.paid):
         payment = facts.pay(i)
         payment.script.assert_equal(to.field, "paid to somebody else")

@@ -8,7 +8,7 @@ from dataclasses import replace
 from grail.contract.app_class.any_token.rejections import ADDED_TO_PAYMENT
 from grail.contract.app_class.layout import Layout
 from grail.contract.app_class.other_apps.links import NO_LINKS
-from grail.contract.app_class.utxo_classes import CARRIER, SATS, units_of
+from grail.contract.app_class.utxo_classes import CARRIER, SATS, get_coin_units
 from grail.contract.circuits.circuit_bytes import TracedBytes
 from grail.contract.compiled.claims import Claim, Terms
 from grail.contract.compiled.execution_paths import (
@@ -36,9 +36,9 @@ def describe_execution_path(
         CoinAfter(
             layout.number(type(coin)),
             tuple(map(_to_terms, call.state_of(coin))),
-            tuple((ref, _to_terms(units_of(coin)[ref].element)) for ref in layout.refs)
+            tuple((ref, _to_terms(get_coin_units(coin)[ref].element)) for ref in layout.refs)
             + _describe_dynamic_amounts(call.tokens.kept(coin)),
-            _to_terms(units_of(coin)[SATS].element),
+            _to_terms(get_coin_units(coin)[SATS].element),
         )
         for coin in call.live
     )
@@ -55,13 +55,13 @@ def describe_execution_path(
     )
     payouts = tuple(
         Payout(
-            tuple((ref, _to_terms(units_of(coin)[ref].element)) for ref in layout.tokens),
-            _to_terms(units_of(coin)[SATS].element),
+            tuple((ref, _to_terms(get_coin_units(coin)[ref].element)) for ref in layout.tokens),
+            _to_terms(get_coin_units(coin)[SATS].element),
         )
         for coin in call.answered
     )
     claims = []
-    compiler_line = location.app_line()
+    compiler_line = location.find_app_line()
     for first_constraint, statement in circuit.stated():
         sides = tuple(
             (role, operand.name, _to_terms(operand)) for role, operand in statement.operands

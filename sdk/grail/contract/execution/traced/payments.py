@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from grail.contract.app_class.utxo_classes import TokenRef
 from grail.protocol.charms.fact_list import OWN
 from grail.zk.circuit import Field
-from grail.zk.location import centered
+from grail.zk.location import center_field_element
 from grail.zk.r1cs import MODULUS, ONE
 
 
@@ -49,7 +49,7 @@ def find_refunded_payments(transfers: Sequence[Move]) -> Iterator[tuple[Move, Mo
         total: Counter[int] = Counter()
         for transfer in account_transfers:
             total.update({wire: transfer.sign * n for wire, n in transfer.amount.terms.items()})
-        net = {wire: centered(n % MODULUS) for wire, n in total.items() if n % MODULUS}
+        net = {wire: center_field_element(n % MODULUS) for wire, n in total.items() if n % MODULUS}
         wires = payment.amount.terms.keys() - {ONE}
         if wires:  # the sum does not depend on this amount
             is_refunded = not wires & net.keys()

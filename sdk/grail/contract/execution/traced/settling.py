@@ -8,12 +8,12 @@ from typing import Any
 
 from grail.contract.app_class.any_token.traced import is_same_token
 from grail.contract.app_class.other_apps import rules
-from grail.contract.app_class.utxo_classes import CARRIER, SATS, TokenRef, units_of
+from grail.contract.app_class.utxo_classes import CARRIER, SATS, TokenRef, get_coin_units
 from grail.contract.datatypes.own_tokens import identity
 from grail.contract.datatypes.values import Number, Token
 from grail.contract.execution.traced.call import TracedCall
 from grail.protocol.charms.fact_list import IN, OUT, OWN, FieldRef, Name
-from grail.zk.circuit import Circuit, Field, assert_product, existing_circuit
+from grail.zk.circuit import Circuit, Field, assert_product, get_circuit
 from grail.zk.gadgets import wide
 from grail.zk.gadgets.integers import UInt
 
@@ -31,7 +31,7 @@ def settle_nested_call(call: TracedCall, run: TracedCall, token: Token, name: st
         dynamic_flows.append((token.field, compute_sender_amount(run, OWN)))
     else:
         amounts[token.ref] = compute_sender_amount(run, OWN)
-    circuit = existing_circuit(token.field)
+    circuit = get_circuit(token.field)
     unknown_token_message = rules.UNNAMED_TOKEN.format(name)
     caller_tokens = _get_holdable_tokens(call)
     for ref in run._layout.tokens:
@@ -84,7 +84,7 @@ def credit_main_utxo(
     # What the sender has paid in may go to the callee, so returning the rest is no mistake.
     moved_refs = {key for key, amount in amounts.items() if not _is_zero(amount)}
     call.moves[:] = [m for m in call.moves if not (unmatched_flows or m.account[1] in moved_refs)]
-    units = units_of(call.main_utxo)
+    units = get_coin_units(call.main_utxo)
     message = rules.INSUFFICIENT_BALANCE.format(name)
     for key, amount in amounts.items():
         if not _is_zero(amount):
@@ -118,7 +118,7 @@ def compute_sender_amount(run: TracedCall, ref: Any) -> Field:
             name, refs = (Name.SATS, ()) if ref is SATS else (Name.UNITS, (ref,))
             total += run.fact(name, IN, kind, j, *refs) - carrier
     for coin in run.live:
-        total -= units_of(coin)[ref].element - carrier
+        total -= get_coin_units(coin)[ref].element - carrier
     for _, units in run.paid:
         total -= units[ref].element if ref in units else ZERO
     return total + run.minted.element - run.burned.element if ref == OWN else total

@@ -27,7 +27,7 @@ from grail.contract.execution.debug.recompile import (
     recompile_function,
 )
 from grail.contract.reflection import debuggers, source
-from grail.contract.reflection.source_text import text_of
+from grail.contract.reflection.source_text import read_source_text
 from grail.errors import TooLarge
 from grail.runtime.code_origin import (
     OURS,
@@ -127,7 +127,8 @@ def _tick_until_timeout(file: str, line: int) -> Iterator[None]:
     while _clock() - start < seconds:
         yield from _ITERATION_BATCH
     raise LoopTooLong(
-        f"{location.place(file, line)}: this loop has not ended after {seconds:g} seconds",
+        f"{location.format_location(file, line)}: "
+        f"this loop has not ended after {seconds:g} seconds",
         hint=f"{HINT}. If it needs more time, set the environment variable GRAIL_LOOP_SECONDS",
     )
 
@@ -144,7 +145,9 @@ def install_loop_timeouts(copies: Iterable[FunctionType]) -> None:
     for function in copies:
         if find_unbounded_loops([function]):
             code = function.__code__
-            function.__code__ = _recompile_with_timeouts(code, code.co_filename, text_of(code))
+            function.__code__ = _recompile_with_timeouts(
+                code, code.co_filename, read_source_text(code)
+            )
 
 
 class _Counter(printing.Guard):

@@ -15,14 +15,14 @@ from grail.contract.app_class.utxo_classes import Held
 from grail.contract.datatypes.declarations.metrics import collect_metrics, explain_use_in_rules
 from grail.contract.datatypes.values import Number
 from grail.contract.language import int_hints
-from grail.contract.language.public_names import format_python_error, type_name
+from grail.contract.language.public_names import format_python_error, get_public_type_name
 from grail.contract.language.running import NeedsValue
 from grail.contract.reflection.source_text import read_line
 from grail.errors import InvalidInput
 from grail.runtime.code_origin import (
     is_compiler_class,
 )
-from grail.user_input.name_checks import nearest
+from grail.user_input.name_checks import suggest_nearest_name
 from grail.zk import location
 
 _TIME_HINT = "an app counts time in blocks: write tx.height"
@@ -82,7 +82,9 @@ def make_explained_error(error: Exception, source_location: str) -> InvalidInput
 def raise_if_app_misuse(error: Exception) -> None:
     """Raise `InvalidInput` with the app's line, if the error is about one of an app's values."""
     if _diagnose_error(error)[0]:
-        explained_error = make_explained_error(error, location.place(*location.raised_at(error)))
+        explained_error = make_explained_error(
+            error, location.format_location(*location.raised_at(error))
+        )
         raise explained_error.with_traceback(error.__traceback__) from None
 
 
@@ -133,18 +135,22 @@ def _is_app_value(value: object) -> bool:
 
 
 def _diagnose_missing_attribute(owner: object, name: str) -> tuple[str, str]:
-    kind = type_name(type(owner))
+    kind = get_public_type_name(type(owner))
     if isinstance(owner, Number) and name in int_hints.ATTRIBUTE_HINTS:
         return f"{kind} has no {name}", int_hints.ATTRIBUTE_HINTS[name]
     if isinstance(owner, Call):
         public_names = [attribute for attribute in dir(Call) if not attribute.startswith("_")]
-        hint = _SOLIDITY_HINTS.get(name) or nearest(name, public_names) or "see help(grail.Call)"
+        hint = (
+            _SOLIDITY_HINTS.get(name)
+            or suggest_nearest_name(name, public_names)
+            or "see help(grail.Call)"
+        )
         return f"tx has no {name}", hint
     if name in collect_metrics(type(owner)):
         return explain_use_in_rules(name)
     fields = (n for c in type(owner).__mro__ for n in dir(c) if not n.startswith("_"))
     is_coin = hasattr(type(owner), "holds")
-    suggestion = nearest(name, [*fields, *vars(owner)]) if is_coin else ""
+    suggestion = suggest_nearest_name(name, [*fields, *vars(owner)]) if is_coin else ""
     hint = suggestion or _SOLIDITY_HINTS.get(name) or _HINTS_BY_MESSAGE.get(repr(kind), "")
     if not hint and is_coin and not name.startswith("_"):
         hint = f"if it is a field, declare it in the class, as in `{name}: U64 = 0`"

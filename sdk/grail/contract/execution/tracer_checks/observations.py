@@ -28,7 +28,7 @@ from grail.contract.execution.merging.plan import use_temporary_plans
 from grail.contract.execution.tracer_checks.stand_ins import preserve_random_state
 from grail.contract.language.running import current_traced_call
 from grail.contract.reflection import debuggers, source, traced_code
-from grail.contract.reflection.source_text import find_source, text_of, unwrap_code
+from grail.contract.reflection.source_text import find_source, read_source_text, unwrap_code
 from grail.errors import GrailError
 
 
@@ -89,7 +89,7 @@ def _add_probes(layout: Layout, functions: Iterable[FunctionType]) -> dict[Funct
     probed_codes = {}
     for function in functions:
         code = codes.get(function, function.__code__)
-        if probed_code := _compile_with_probes(code, code.co_filename, text_of(code)):
+        if probed_code := _compile_with_probes(code, code.co_filename, read_source_text(code)):
             probed_codes[function] = probed_code
     return probed_codes
 

@@ -20,7 +20,7 @@ from grail.contract.datatypes.list_fields import Cells
 from grail.contract.datatypes.values import Condition, Number
 from grail.contract.execution.tracer_checks.python_values import PLACEHOLDERS, list_examples
 from grail.contract.reflection.source import iter_subclasses
-from grail.contract.reflection.source_text import text_of
+from grail.contract.reflection.source_text import read_source_text
 
 _NOT_A_CONTAINER = re.compile(r"has no len|not subscriptable|iterable|item assignment")
 """Python's errors for a value that is used as a container. No number or bool is one."""
@@ -65,7 +65,7 @@ def _find_running_operation(frame: FrameType) -> ast.expr | None:
     position = inspect.getframeinfo(frame, context=0).positions
     if position is None or position.lineno is None or position.col_offset is None:
         return None
-    operations = _index_operations(text_of(frame.f_code, frame.f_globals))
+    operations = _index_operations(read_source_text(frame.f_code, frame.f_globals))
     # In a chain of method calls over several lines, an instruction starts later than its node.
     for node in reversed(operations.get((position.end_lineno, position.end_col_offset), [])):
         if (node.lineno, node.col_offset) <= (position.lineno, position.col_offset):

@@ -8,7 +8,7 @@ from dataclasses import replace
 from fractions import Fraction
 
 from grail.calls.user_warnings import redirect_warnings
-from grail.display import amount
+from grail.display import format_amount
 from grail.draft.assembled import Assembled
 from grail.errors import InvalidInput, LimitMissed, Refused
 from grail.page.api.cards.dry_runs import draft_request
@@ -63,8 +63,8 @@ def add_fee_warning(call: ApiCall, offer: Offer, change: BalanceChange) -> None:
     if worth is None or worth >= change.fee:
         return
     call.warnings.append(
-        f"The miners' fee of {amount(change.fee)} is more than this call moves, "
-        f"which is worth about {amount(math.ceil(worth))}."
+        f"The miners' fee of {format_amount(change.fee)} is more than this call moves, "
+        f"which is worth about {format_amount(math.ceil(worth))}."
     )
     if offer.is_trade:
         offer.consent = offer.consent or "Accept this fee and send"

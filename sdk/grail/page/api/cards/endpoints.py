@@ -15,7 +15,7 @@ from typing import Annotated, Any, get_type_hints
 import msgspec
 from msgspec import UNSET, Meta, Struct, UnsetType
 
-from grail.display import amount
+from grail.display import format_amount
 from grail.draft.assembled import Assembled
 from grail.draft.draft import CARRIER
 from grail.errors import GrailError
@@ -307,7 +307,7 @@ def _describe_deal(card: Card, offer: Offer, deal: _Deal, payer: str, reader: Re
     amount_rows = [*iter_amount_rows(payer, gets, limits, reader)]
     is_in_token_output = 0 < gets[SATS] <= change.token_output_sats  # as from a cancelled order
     if is_fee_deducted or is_in_token_output:
-        sats = amount(gets[SATS])
+        sats = format_amount(gets[SATS])
         remark = "after the fee" if is_fee_deducted else "in a token output"
         amount_rows = [
             (label, f"{text}, {remark}" if text == sats else text) for label, text in amount_rows
@@ -320,7 +320,8 @@ def _describe_deal(card: Card, offer: Offer, deal: _Deal, payer: str, reader: Re
     if not offer.drafts and (splits := deal.drafts[:-1]):
         note = (
             "The wallet's coins hold too many different tokens for this call, so it first "
-            f"separates them. That takes {amount(sum(split.fee for split in splits))} of the "
+            "separates them. "
+            f"That takes {format_amount(sum(split.fee for split in splits))} of the "
             "miners' fee, even if the call then fails."
         )
         card.notes = [*card.notes, note]
@@ -341,7 +342,7 @@ def _format_numbers(units_by_name: Mapping[str, int], reader: Reader) -> dict[st
 
 
 def _format_fee_row(fee: int, offer: Offer, reader: Reader) -> Row:
-    text = amount(fee)
+    text = format_amount(fee)
     if offer.sat_value is not None:
         name, units_per_sat = offer.sat_value
         text += f" ({reader.format_amount(round(fee * units_per_sat), name)})"

@@ -15,12 +15,12 @@ from grail.client.chain.liquidity.providers import read_provider
 from grail.client.chain.max_amount.chain_search import FEE_RESERVE
 from grail.client.chain.max_amount.whole_balance import QUOTE_INTENT, WholeBalance
 from grail.client.chain.peg_outs import draft_peg_outs
-from grail.client.chain.rosters import books as fetch_reserves
+from grail.client.chain.rosters import read_reserves as fetch_reserves
 from grail.client.liquidity.prices import format_significant
 from grail.client.liquidity.results import LiquidityQuote
 from grail.client.liquidity.terms import LiquidityTerms
 from grail.client.max_amount.remainders import make_empty_error
-from grail.display import amount
+from grail.display import format_amount
 from grail.display.key_figures import disambiguate_figure
 from grail.draft.assembled import Assembled
 from grail.draft.fee_limit import SHARE, FeeLimit
@@ -141,7 +141,8 @@ async def offer_deposit(call: ApiCall, body: wallets.NewDeposit) -> Offer:
     reserves = await fetch_reserves(call.session)
     if (shortfall := reserves.supply - reserves.vault) > 0:
         call.warnings.append(
-            f"A theft has left the vault {amount(shortfall)} short. Other holders of zkBTC may peg "
+            f"A theft has left the vault {format_amount(shortfall)} short. "
+            "Other holders of zkBTC may peg "
             "out this deposit's bitcoin before you do."
         )
     note = "The peg-in pays its own fee and a token output from this deposit."
@@ -298,7 +299,7 @@ async def offer_order(call: ApiCall, body: orders.OrderToPreview) -> Offer:
         outlook = "waits for a better price"
     note = (
         f"After its fee, the exchange pays {reader.format_amount(amount_out, bought.name)} "
-        f"now, so this order {outlook}. The keeper's tip is {amount(terms.request.tip)}."
+        f"now, so this order {outlook}. The keeper's tip is {format_amount(terms.request.tip)}."
     )
     call.warnings.extend(filter(None, [loss]))
     return Offer(
@@ -453,7 +454,7 @@ async def offer_action(call: ApiCall, body: actions.Trial) -> Offer:
     }
     paid_tokens = [name for name, units in preview.gets.items() if int(units) < 0]
     if preview.max is not UNSET and preview.max.payment == "in" and paid_tokens == ["sats"]:
-        details["notes"] = [f"Max leaves at least {amount(FEE_RESERVE)}, for later fees."]
+        details["notes"] = [f"Max leaves at least {format_amount(FEE_RESERVE)}, for later fees."]
     return Offer(
         actions.Use(**structs.asdict(body), preview=preview.id),
         "Send",

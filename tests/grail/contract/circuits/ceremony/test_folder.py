@@ -207,7 +207,7 @@ def test_ctrl_c_during_a_call_of_the_crate_changes_nothing(monkeypatch):
         return real(zkey, name)
 
     monkeypatch.setattr(native, "zkey_contribute", second_is_long)
-    monkeypatch.setattr(shipped, "network_apps", lambda: APPS)
+    monkeypatch.setattr(shipped, "compile_network_apps", lambda: APPS)
     previous = signal.signal(signal.SIGINT, signal.default_int_handler)
     try:
         stopped = grail("keys", "contribute", "keys", "--name", "ben")
@@ -284,7 +284,7 @@ def test_a_manifest_may_be_saved_on_windows_but_not_by_a_newer_version():
 
 def test_the_commands_of_the_page_run(monkeypatch):
     """With small circuits in place of the network's apps, which tests/nightly has."""
-    monkeypatch.setattr(shipped, "network_apps", lambda: APPS)
+    monkeypatch.setattr(shipped, "compile_network_apps", lambda: APPS)
     shutil.rmtree(KEYS)
     shutil.copy("small.ptau", "powersOfTau28_hez_final_14.ptau")
     lines = re.findall(r"^    grail (keys .*)", PAGE, re.MULTILINE)

@@ -18,7 +18,7 @@ from grail import U64, Guarded, PooledApp, action
 from grail.contract.datatypes.abi.composites import GuardedCoinsType, NoteType
 from grail.contract.datatypes.abi.parsing import Scope, parse_parameter_type
 from grail.contract.datatypes.abi.scalars import APP, SCALARS, Internal
-from grail.contract.language.texts import text_number
+from grail.contract.language.texts import encode_text_as_number
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput
 from grail.page.api.values import to_json_value
@@ -89,7 +89,7 @@ TABLE = {
     "u128": NUMBERS | NO_NUMBERS | {str(2**64): 2**64},
     "i64": {text: n + BIAS for text, n in NUMBERS.items()} | NO_NUMBERS | {str(-BIAS): 0},
     "flag": {"yes": 1, "TRUE": 1, "1": 1, " yes ": 1, "No": 0, "false": 0, "0": 0, "y": None, "2": None},
-    "text": {text: text_number(text) for text in ("0x10", "yes", "@x", "a:b", "'16'", "bob")},
+    "text": {text: encode_text_as_number(text) for text in ("0x10", "yes", "@x", "a:b", "'16'", "bob")},
     "hash": IDS | {"0": 0, "0" * 64: 0, "16": None, f"0x{HEX[1:]}": None},
     "key": IDS | {"0": None, "16": None, f"0x{HEX[1:]}": None},
     "oracle": IDS | {"0": None, "16": 16, "0x10": 16, "9" * 64: 10**64 - 1, "nobody": None},

@@ -19,7 +19,7 @@ from scenarios.page_world import Served
 
 import grail
 from grail import I64, U64, Guarded, Length, Map, Owner, PooledApp, Set, action, invariant
-from grail.contract.app_class.utxo_classes import fields_of
+from grail.contract.app_class.utxo_classes import get_fields
 from grail.contract.datatypes.abi import defined
 from grail.contract.datatypes.abi.scalars import find_scalar, get_scalar
 from grail.contract.datatypes.field_classes import FIELD_CLASSES
@@ -431,7 +431,7 @@ class Loose:
 )
 def test_a_type_whose_meaning_no_chain_keeps_is_refused(hint):
     with pytest.raises(InvalidInput, match=r"no key|identity|in place|'read'"):
-        fields_of(type("Wrong", (PooledApp,), {"__annotations__": {"value": hint}}))
+        get_fields(type("Wrong", (PooledApp,), {"__annotations__": {"value": hint}}))
 
 
 @pytest.mark.parametrize(

@@ -17,7 +17,7 @@ from grail.contract.datatypes.maps.proven import Proven
 from grail.contract.datatypes.maps.recorder import Recorder
 from grail.contract.datatypes.maps.tree import Tree, compute_rank, get_end_rank
 from grail.zk.circuit import Circuit
-from grail.zk.r1cs import MODULUS, value_of
+from grail.zk.r1cs import MODULUS, evaluate_combination
 
 STORED = {(20,): (7,), (10,): (8,), (30,): (0,)}
 
@@ -47,7 +47,11 @@ class Rule:
 
     def run(self, tree, key, private):
         wires, failed = self.native.run([tree.root, len(tree.entries), key, *private])
-        return None if failed is not None else tuple(value_of(t, wires) for t in self.results)
+        return (
+            None
+            if failed is not None
+            else tuple(evaluate_combination(t, wires) for t in self.results)
+        )
 
     def honest(self, key, stored=STORED):
         """The private inputs, and the results that a dict gives."""

@@ -16,7 +16,7 @@ from grail.contract.datatypes.maps.tree import Tree
 from grail.contract.execution.plain.stored import Snapshot, Stored, apply_map_writes
 from grail.zk.circuit import Circuit
 from grail.zk.gadgets.bits import Bool
-from grail.zk.r1cs import MODULUS, value_of
+from grail.zk.r1cs import MODULUS, evaluate_combination
 
 NEW = (99,)
 
@@ -56,7 +56,11 @@ class Rule:
 
     def run(self, inputs):
         wires, failed = self.native.run(inputs)
-        return None if failed is not None else tuple(value_of(t, wires) for t in self.results)
+        return (
+            None
+            if failed is not None
+            else tuple(evaluate_combination(t, wires) for t in self.results)
+        )
 
 
 @pytest.mark.parametrize("key_type", [U64, Owner])

@@ -16,7 +16,7 @@ from grail.crypto.poseidon import poseidon
 from grail.protocol.charms.fact_list import Name
 from grail.zk.circuit import Circuit
 from grail.zk.program import evaluate
-from grail.zk.r1cs import MODULUS, value_of
+from grail.zk.r1cs import MODULUS, evaluate_combination
 
 TYPE = build_message_type("voucher", Signed[Voucher], FIELD_CLASSES)
 KEY, SCOPE = derive_storable_key(bytes(32)), (11, 22)
@@ -75,7 +75,7 @@ def fixes(constraint, fixed, booleans, witness):
         a, b = b, a
     if not fixed.issuperset(a):
         return False
-    factor = value_of(a, witness)
+    factor = evaluate_combination(a, witness)
     row = {w: (factor * b.get(w, 0) - c.get(w, 0)) % MODULUS for w in {*b, *c} - fixed}
     weights = sorted(filter(None, row.values()))
     are_bits = booleans.issuperset(row) and weights == [1 << at for at in range(len(row))]

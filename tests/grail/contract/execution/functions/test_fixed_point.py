@@ -20,7 +20,7 @@ from grail import fixed_exp, fixed_ln, fixed_pow
 from grail.errors import InvalidInput, Unsatisfied
 from grail.zk.circuit import Circuit
 from grail.zk.gadgets import exponential
-from grail.zk.r1cs import MODULUS, value_of
+from grail.zk.r1cs import MODULUS, evaluate_combination
 
 ONE, MOST = 10**18, 2**128 - 1
 GADGETS = {fixed_exp: exponential.exp, fixed_ln: exponential.ln, fixed_pow: exponential.power}
@@ -153,7 +153,7 @@ def test_a_circuit_gives_the_same_results_and_refusals(function, up):
             said = str(error).partition(": ")[2].partition(" (")[0]
         else:
             assert given not in OUTSIDE[function]
-            assert value_of(result.terms, circuit.solve(inputs)) == expected, given
+            assert evaluate_combination(result.terms, circuit.solve(inputs)) == expected, given
             continue
         with pytest.raises(Unsatisfied) as refusal:
             circuit.solve(inputs)

@@ -14,11 +14,11 @@ import grail
 from grail import native
 from grail.contract.execution.functions.text_length import count_traced_characters, length
 from grail.contract.execution.plain.ids import PlainText
-from grail.contract.language.texts import text_number
+from grail.contract.language.texts import encode_text_as_number
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput
 from grail.zk.circuit import Circuit, Field
-from grail.zk.r1cs import value_of
+from grail.zk.r1cs import evaluate_combination
 
 CODES = st.integers(1, 0x7F) | st.integers(0x80, 0xD7FF) | st.integers(0xE000, 0x10FFFF)
 TEXTS = st.lists(CODES.map(chr), max_size=31).map(
@@ -39,7 +39,7 @@ def lengths(number):
     wires, failed = loaded.run([number])
     assert failed is None
     known = count_traced_characters(Field.constant(number)).value
-    return {value_of(result.terms, wires), known, int(length(PlainText.read(number)))}
+    return {evaluate_combination(result.terms, wires), known, int(length(PlainText.read(number)))}
 
 
 @settings(max_examples=sample_size(60), deadline=None, derandomize=True)
@@ -48,7 +48,7 @@ def lengths(number):
 @example("x" * 31)
 @example("é€😀\x01\x7f\x80")
 def test_the_length_is_that_of_python(text):
-    assert lengths(text_number(text)) == {len(text)}
+    assert lengths(encode_text_as_number(text)) == {len(text)}
 
 
 def test_a_number_that_is_no_text_has_one_length_everywhere():

@@ -41,7 +41,7 @@ from grail.contract.execution.plain.maps import get_map_writes
 from grail.contract.execution.plain.refusal import Refusal
 from grail.contract.execution.plain.stored import Stored
 from grail.contract.execution.price import ORACLES_DISAGREE, WRONG_ORACLE, WRONG_SCOPE
-from grail.contract.language.texts import text_number
+from grail.contract.language.texts import encode_text_as_number
 from grail.errors import InvalidInput
 
 ALICE, BOB, GOLD, SCOPE = 11, 12, 21, (31, 32)
@@ -239,7 +239,12 @@ def test_a_coin_that_is_given_keeps_all_else_and_the_sender_gets_the_balance():
     assert (bool(rent.answer), rent.gets()) == (True, [0, -70, -5])
     tx = app("hand_on", rent.after[1], BOB)
     seat = dict(zip(app.app.kinds[1].names, tx.after[1].fields, strict=True))
-    assert seat == {"serial": 1, "owners_0": BOB, "owners_1": ALICE, "name": text_number("free")}
+    assert seat == {
+        "serial": 1,
+        "owners_0": BOB,
+        "owners_1": ALICE,
+        "name": encode_text_as_number("free"),
+    }
     assert (tx.after[1].holds, tx.paid, tx.gets()) == ((0, 25, 5), [(BOB, 1, 30)], [4, 15, 0])
     assert not app("rent").answer
 
