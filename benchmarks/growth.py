@@ -69,7 +69,7 @@ def empty_caches() -> None:
 def coins(net: LocalConnection, many: int, timed: Timed) -> None:
     """Measures a wallet that was paid so many times."""
     alice, bob = net.wallet("alice"), net.wallet("bob")
-    faucet = Faucet(net.network.node, net.session.faucet())
+    faucet = Faucet(net.network.node, net.session.load_faucet())
     with timed("receive all"):
         for first in range(0, many, OUTPUTS):
             paid = [(alice.address, 20_000)] * min(OUTPUTS, many - first)

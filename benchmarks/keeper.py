@@ -137,7 +137,7 @@ def check_books(net: Any, market: Any, orders: dict[Any, Any], machines: Sequenc
     pool, owed, earned = Counter(USD=RESERVE, EUR=RESERVE), Counter[Any](), Counter[str]()
     blocks, waiting = dict[int, list[tuple[int, int]]](), dict(orders)
     for clearing in market.history()[1:]:
-        tx = ledger.ever_seen(clearing.txid)
+        tx = ledger.get_seen_tx(clearing.txid)
         spent = [txin.outpoint for txin in tx.inputs]
         filled = [waiting.pop(at.txid) for at in spent if at.txid in orders]
         for _, token, units in filled:
@@ -147,7 +147,7 @@ def check_books(net: Any, market: Any, orders: dict[Any, Any], machines: Sequenc
             gets = units * (total[other[token]] * (10_000 - FEE) // 10_000) // total[token]
             pool[other[token]] -= gets
             owed[user, other[token]] += gets
-        fee = sum(ledger.ever_seen(at.txid).outputs[at.vout].sats for at in spent)
+        fee = sum(ledger.get_seen_tx(at.txid).outputs[at.vout].sats for at in spent)
         fee -= sum(output.sats for output in tx.outputs)
         [sender] = [each for each in machines if each.script in {o.script for o in tx.outputs}]
         earned[sender.address] += TIP * len(filled) - fee
@@ -157,7 +157,10 @@ def check_books(net: Any, market: Any, orders: dict[Any, Any], machines: Sequenc
     for (user, token), units in owed.items():
         assert (user.balance().units(token), user.balance().units(other[token])) == (units, 0)
     for each in machines:
-        assert sum(coin.sats for coin in ledger.coins(each.script)) == FUNDS + earned[each.address]
+        assert (
+            sum(coin.sats for coin in ledger.list_coins(each.script))
+            == FUNDS + earned[each.address]
+        )
         print(f"the {each.home.name} keeper has earned {earned[each.address]:,} sats")
     for height, rows in blocks.items():
         count, size = map(sum, zip(*rows, strict=True))

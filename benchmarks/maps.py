@@ -173,7 +173,7 @@ class Writer:
         """Send one call."""
         session, contract, tree = self._net.session, self._app.contract, self._tree
         draft = Draft(await session.refresh())
-        pool = self._app.now().pool
+        pool = self._app.get_chain_state().pool
         self.record(batch)
         words = [word for i in range(PER_CALL) for word in (batch, i, batch)]
         maps = [tree.root.to_bytes(32), len(tree.entries), int.from_bytes(b"\1" * PER_CALL), *words]
@@ -233,7 +233,7 @@ def opening(sizes: list[int]) -> None:
                 for what in ("a new machine", "with its index"):
                     figures = (f"{each:8.2f} {unit}" for each in opened(store, traced=traced))
                     print(f"  {what:16}", *figures, flush=True)
-            saved = [name for name in store.names("apps") if name.endswith(".maps")]
+            saved = [name for name in store.list_names("apps") if name.endswith(".maps")]
             print(f"  the index has {len(store.read(f'apps/{saved[0]}') or b''):,} bytes")
 
 

@@ -126,7 +126,7 @@ def check_balances(net: Any, desk: Any, orders: dict[Any, Any], reserves: Counte
     """Print the fills of each block. Raises unless every balance is exactly as computed."""
     due, counts, sizes = Counter[Any](), Counter[int](), Counter[int]()
     for fill in desk.app.history()[1:]:
-        tx = net.session.ledger.ever_seen(fill.txid)
+        tx = net.session.ledger.get_seen_tx(fill.txid)
         batch = [
             orders.pop(txin.outpoint.txid) for txin in tx.inputs if txin.outpoint.txid in orders
         ]

@@ -192,7 +192,7 @@ def swap() -> tuple[bytes, bytes, list[int]]:
     app, private = described(Pool), {"amount": 10_000, "a_to_b": 1}
     fields = {"asset_a": 1, "asset_b": 2, "fee": 30, "last_block": 5, "opened": 0}
     facts = facts_of(app, {**fields, "shares": 9_485_832}, (150_000, 600_000_000))
-    outcome, circuit = app.method("swap").follow(facts, private), app.compiled.circuits["swap"]
+    outcome, circuit = app.get_method("swap").follow(facts, private), app.compiled.circuits["swap"]
     ordered = transaction(app, outcome, facts)
     return circuit.r1cs, circuit.program, circuit.inputs(bytes(range(32)), ordered, private)
 

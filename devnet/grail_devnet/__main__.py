@@ -94,7 +94,7 @@ def main() -> int:
         write_to(devnet.folder.path / "logs" / "manager.log")  # nobody reads the pipe any more
         for missing_feature in lacks(devnet.folder.sandbox):
             print(f"enclaves are not isolated from this machine: {missing_feature}", flush=True)  # noqa: T201
-        exits = ExitWatcher(devnet.backend.exit_code)
+        exits = ExitWatcher(devnet.backend.get_exit_code)
         # without its folder, the network is unusable
         while devnet.folder.is_ours and not stop_requested:
             for line in exits.describe_new_exits(devnet.processes()):  # this also reaps them

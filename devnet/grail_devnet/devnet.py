@@ -210,7 +210,7 @@ class Devnet(Renderable, FaultControls, RosterControls):
         except BaseException as exc:
             if isinstance(exc, GrailError):
                 with contextlib.suppress(InvalidInput):  # no node was started yet
-                    bitcoind_process.explain(exc, backend.logs(bitcoind_process.NAME, 200))
+                    bitcoind_process.explain(exc, backend.read_logs(bitcoind_process.NAME, 200))
             self._end()
             raise
         self._start_managing(file, backend, bitcoind)
@@ -411,7 +411,7 @@ class Devnet(Renderable, FaultControls, RosterControls):
 
     def processes(self) -> list[Process]:
         """Return all processes: the node, the security modules, and two for each operator."""
-        return self.backend.processes()
+        return self.backend.list_processes()
 
     def logs(self, name: str | None = None, lines: int = 40) -> str:
         """Return the last lines that a node or operator wrote; without a name, those of all logs.
@@ -421,7 +421,7 @@ class Devnet(Renderable, FaultControls, RosterControls):
         if name is None:
             return read_logs_as_text(self.folder.path, None, lines)
         nodes = self._resolve_node_names(name)
-        return "\n".join(self.backend.logs(node, lines) for node in nodes)
+        return "\n".join(self.backend.read_logs(node, lines) for node in nodes)
 
     def faucet(
         self, address: str, sats: int, *, confirm: bool = True, fee_rate: int | None = None
@@ -576,7 +576,7 @@ class Devnet(Renderable, FaultControls, RosterControls):
             self._claim.kept = self._claim.stopped = True
             self._end()
             return
-        manager = self.folder.manager()
+        manager = self.folder.find_manager()
         if manager is None or not manager.daemon:
             raise Unavailable(
                 "this network runs in another program", hint="stop it there: devnet.stop()"

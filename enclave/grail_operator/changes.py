@@ -119,7 +119,7 @@ class ProposalShown(Renderable):
 
 async def _fetch_current_roster(enclave: EnclaveClient) -> RosterState:
     view = RosterShown.from_fields(await call_enclave(enclave, ROSTER_VIEW))
-    status = await enclave.status()
+    status = await enclave.fetch_status()
     if status.epoch is None or view.state is None or view.state.epoch != status.epoch:
         raise InvalidInput(
             "this operator's enclave does not have the current roster",
@@ -180,7 +180,7 @@ def check_keys_never_seated(status: Status, joining: Sequence[Seat]) -> None:
 async def create_proposal(folder: OperatorFolder, change: ProposedChange) -> ProposalShown:
     """Make a proposal, to which nobody has agreed yet. Raises `GrailError`."""
     async with connect_own_enclave(folder) as enclave:
-        last, status = await _fetch_current_roster(enclave), await enclave.status()
+        last, status = await _fetch_current_roster(enclave), await enclave.fetch_status()
     charter = folder.require_charter()
     builds = _compute_next_builds(last, change)
     newcomer_notices = [await _fetch_newcomer_notice(card, charter) for card in change.add]
@@ -220,7 +220,7 @@ async def agree_to_proposal(
     if proposal.charter != charter.digest:
         raise FoundingInvalid("CharterDiffers", "the proposal is for another network")
     async with connect_own_enclave(folder) as enclave:
-        status = await enclave.status()
+        status = await enclave.fetch_status()
         if status.epoch is None or status.epoch < last.epoch:
             raise Unavailable(
                 f"this enclave has not read the roster of epoch {last.epoch} yet",

@@ -50,7 +50,7 @@ def _get_state_folder(folder: OperatorFolder) -> StateFolder:
 def make_image(folder: OperatorFolder) -> Image:
     """Write the image of the installed enclave, and return its build. Raises `GrailError`."""
     state = _get_state_folder(folder)
-    socket_path_length = len(os.fsencode(state.module_socket(NODE_NAME))) + 1
+    socket_path_length = len(os.fsencode(state.get_module_socket_path(NODE_NAME))) + 1
     if socket_path_length > MAX_SOCKET_PATH:
         raise InvalidInput(
             f"{folder.path}: the path is {socket_path_length - MAX_SOCKET_PATH} bytes too long for "
@@ -65,7 +65,7 @@ def make_image(folder: OperatorFolder) -> Image:
 
 def generate_authority() -> tuple[bytes, bytes]:
     """Make a certificate authority. Returns its secret for a charter, and its root's SHA-256."""
-    authority = Authority.draw(read_system_clock())
+    authority = Authority.generate(read_system_clock())
     return json.dumps(authority.zone.to_dict()).encode(), Root.from_pem(authority.root_pem).sha256
 
 
@@ -109,23 +109,23 @@ class EmulatedHardware:
         launcher = self._launcher
         for missing_feature in launcher.sandbox.missing:
             log.warning("the enclave is not isolated from this machine: %s", missing_feature)
-        ensure_private_folder(state.store(NODE_NAME).parent)
-        ensure_private_folder(state.socket(NODE_NAME).parent)
+        ensure_private_folder(state.get_store_path(NODE_NAME).parent)
+        ensure_private_folder(state.get_socket_path(NODE_NAME).parent)
         self._backend = ProcessBackend(state.path)
         with contextlib.closing(self._backend), reserve_free_ports(1) as (port,):
-            if state.credentials(NODE_NAME).exists():  # it is written last
+            if state.get_credentials_path(NODE_NAME).exists():  # it is written last
                 kms_service.set_port(state.kms, port)
             else:
                 launcher.modules([NODE_NAME], port)
             *_, key = KmsKey.load_operator_keys(state.kms, NODE_NAME)
             try:
                 yield {
-                    "socket": str(state.socket(NODE_NAME)),
+                    "socket": str(state.get_socket_path(NODE_NAME)),
                     "calls": str(state.calls(NODE_NAME)),
-                    "store": str(state.store(NODE_NAME)),
+                    "store": str(state.get_store_path(NODE_NAME)),
                     "key": {
                         "arn": key.arn,
-                        "credentials": str(state.credentials(NODE_NAME)),
+                        "credentials": str(state.get_credentials_path(NODE_NAME)),
                         "server": kms_service.read_address(state.kms),
                         "root": str(state.root),
                     },
@@ -143,13 +143,15 @@ class EmulatedHardware:
                 backend.start(
                     NODE_NAME, {"devices": build_module_command("grail_devnet.nsm", *arguments)}
                 )
-            is_listening = self._state.module_socket(NODE_NAME).is_socket()
+            is_listening = self._state.get_module_socket_path(NODE_NAME).is_socket()
             if is_listening and self._has_ended("enclave"):
                 backend.start(NODE_NAME, {"enclave": launcher.enclave(NODE_NAME)})
             await asyncio.sleep(WATCH_PAUSE if is_listening else WATCH_PAUSE / 10)
 
     def _is_process_running(self, name: str) -> bool:
-        return any(p.name == f"{NODE_NAME}/{name}" and p.alive for p in self._backend.processes())
+        return any(
+            p.name == f"{NODE_NAME}/{name}" and p.alive for p in self._backend.list_processes()
+        )
 
     def _has_ended(self, name: str) -> bool:
         """Whether a process does not run. If it ran before, its last line is logged."""
@@ -159,6 +161,6 @@ class EmulatedHardware:
             log.warning(
                 "%s: exited, restarting: %s",
                 name,
-                self._backend.logs(f"{NODE_NAME}/{name}", 1),
+                self._backend.read_logs(f"{NODE_NAME}/{name}", 1),
             )
         return True

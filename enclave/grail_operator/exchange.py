@@ -152,7 +152,7 @@ class NoticeExchange:
         error = None
         try:
             self._load_proposal()
-            status = await enclave.status()
+            status = await enclave.fetch_status()
             self._set_board(self.board.with_enclave_status(status))
             if self.board.lacks_names:
                 view = RosterShown.from_fields(await call_enclave(enclave, ROSTER_VIEW))

@@ -29,7 +29,9 @@ def report_needless_cancellations(errors: list[str]):
 def _find_needless(session, built, script, required):
     """A retry may spend the `required` coins, because it must conflict with its first attempt."""
     outbox = session.outbox
-    dropped = [sent for sent in outbox if outbox.status(sent.txid, session.ledger).state == DROPPED]
+    dropped = [
+        sent for sent in outbox if outbox.get_status(sent.txid, session.ledger).state == DROPPED
+    ]
     inputs = [spend.coin for spend in built.spends if spend.coin.output.script == script]
     spent = {coin.outpoint for coin in inputs}
     cancelled = [
@@ -38,10 +40,10 @@ def _find_needless(session, built, script, required):
     if not cancelled:
         return []
 
-    taken = outbox.locks.locked().union(
+    taken = outbox.locks.read_locked_coins().union(
         *(each.spends for each in dropped + outbox.find_pending(script))
     )
-    confirmed = (coin for coin in session.ledger.coins(script) if coin.height is not None)
+    confirmed = (coin for coin in session.ledger.list_coins(script) if coin.height is not None)
     free = [coin for coin in confirmed if coin.outpoint not in taken and len(coin.charms) <= 1]
     left = Counter(sats=-MARGIN)
     for coin in free:

@@ -78,12 +78,12 @@ async def _books(net: Connection, wallets: Iterable[object]) -> Books:
     ledger = session.ledger
     users = {}
     for wallet in wallets:
-        balance = Balance.of(ledger.coins(wallet.script))  # type: ignore[attr-defined]
+        balance = Balance.of(ledger.list_coins(wallet.script))  # type: ignore[attr-defined]
         pending = await wallet.deposits()  # type: ignore[attr-defined]
         users[wallet.account.name] = Held(  # type: ignore[attr-defined]
             balance.sats + balance.carriers, sum(d.sats for d in pending), dict(balance.tokens)
         )
-    vault = sum(coin.sats for coin in session.vault())
+    vault = sum(coin.sats for coin in session.list_vault_coins())
     pools, supply = 0, dict[App, int]()
     for coin in _charmed(session):
         for app, data in coin.charms.items():
@@ -98,20 +98,20 @@ async def _books(net: Connection, wallets: Iterable[object]) -> Books:
 
 def _charmed(session: Session) -> list[Coin]:
     view = session.ledger._mempool_view
-    found = [session.ledger.coin(outpoint) for outpoint, coin in view.unspent() if coin.charms]
+    found = [session.ledger.get_coin(outpoint) for outpoint, coin in view.unspent() if coin.charms]
     return [coin for coin in found if coin is not None]
 
 
 async def _fees(session: Session, height: int) -> int:
     """The fees of all confirmed transactions that the miner did not make himself."""
-    ledger, faucet = session.ledger, session.faucet().script
+    ledger, faucet = session.ledger, session.load_faucet().script
     total = 0
     for at in range(height + 1):
-        for txid in ledger.block(at)[1][1:]:
-            tx = await ledger.transaction(txid)
+        for txid in ledger.get_block(at)[1][1:]:
+            tx = await ledger.fetch_transaction(txid)
             spent: list[TxOut] = []
             for txin in tx.inputs:
-                parent = await ledger.transaction(txin.outpoint.txid)
+                parent = await ledger.fetch_transaction(txin.outpoint.txid)
                 spent.append(parent.outputs[txin.outpoint.vout])
             if any(output.script == faucet for output in spent):
                 continue

@@ -327,7 +327,7 @@ class Managed:
             client = Client(file)
             client.begin(job)
             assert not (told := client.until(step)), told
-            processes = ProcessBackend.attach(self.folder).processes()
+            processes = ProcessBackend.attach(self.folder).list_processes()
         finally:
             manager.kill()
             manager.wait()
@@ -344,7 +344,7 @@ class Managed:
         else:
             raise AssertionError("a network whose manager is dead was found running")
         self._salvage(market, job)
-        assert folder.manager() is None
+        assert folder.find_manager() is None
 
     def _up(self) -> tuple[subprocess.Popen[str], StateFolder]:
         """A manager of its own, as `grail devnet up` starts one, over what the last one left."""

@@ -238,7 +238,7 @@ class Traced:
         if failed is None:
             return ending, outcome
         # A path that refuses all calls has no circuit, so its fork gets the blame.
-        return ending, None if failed in outcome.way.branch_constraints else outcome.way.claim_at(
+        return ending, None if failed in outcome.way.branch_constraints else outcome.way.find_claim(
             failed
         ).line
 

@@ -114,7 +114,7 @@ def check_swaps(net, crowd):
     swaps = {m.receipts["swap"]["txid"]: m.receipts["swap"] for m in crowd if "swap" in m.receipts}
     assert swaps
     reserves = Counter(RESERVES)
-    for tx in reversed([*net.session.ledger.newest()]):
+    for tx in reversed([*net.session.ledger.iter_newest_first()]):
         if receipt := swaps.pop(str(tx.txid), None):
             give, get, units = next(sale for sale in SALES if int(receipt["gets"][sale[0]]) < 0)
             bought = units * 997 * reserves[get] // (reserves[give] * 1_000 + units * 997)
@@ -129,7 +129,7 @@ def check_balance(net, member):
     assert {name: holdings[name] for name in FUNDS} == member.tokens
     fees = sum(int(receipt["fee"]) for receipt in member.receipts.values())
     carriers = len(FUNDS) - ("join" in member.receipts)  # the faucet's tokens, and the account
-    coins = net.session.ledger.coins(net.session.payee(member.client.address))
+    coins = net.session.ledger.list_coins(net.session.resolve_payee(member.client.address))
     assert sum(coin.sats for coin in coins) == FAUCET_SATS + carriers * CARRIER + PEG_OUT - fees
 
 

@@ -196,7 +196,7 @@ def check_balances(net, reserves, visitor, trader):
     trades = sum_gets(receipt.gets for receipt in trader.receipts)
     holds = net.app("POOL").state.holds
     address = visitor.tab.locator("#toolbar").get_attribute("data-address")
-    coins = net.session.ledger.coins(net.session.payee(address))
+    coins = net.session.ledger.list_coins(net.session.resolve_payee(address))
     for name, funds in FUNDS.items():
         assert sum(coin.units(net.token(name)) for coin in coins) == funds + gains[name]
         assert holds[name] == reserves[name] - gains[name] - trades[name]

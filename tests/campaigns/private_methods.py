@@ -151,11 +151,11 @@ def list_public_values(outcome):
     """Return the circuit of a call, and its outputs. The fields include its writes and events."""
     path = outcome.way
     values = [path.answers, outcome.minted]
-    values += [outcome.value(terms) for coin in path.coins for terms in coin.fields]
-    values += [outcome.value(payment.to) for payment in path.payments]
+    values += [outcome.evaluate_terms(terms) for coin in path.coins for terms in coin.fields]
+    values += [outcome.evaluate_terms(payment.to) for payment in path.payments]
     for output in (*path.coins, *path.payments):
-        values.append(outcome.value(output.sats))
-        values += [outcome.value(terms) for _, terms in output.units]
+        values.append(outcome.evaluate_terms(output.sats))
+        values += [outcome.evaluate_terms(terms) for _, terms in output.units]
         values += outcome.evaluate_chosen_amounts(output.units)
     return values
 

@@ -32,7 +32,7 @@ def status_of(process: Process) -> dict[str, str]:
 
 def check_enclave(devnet: Devnet, name: str) -> None:
     """Nothing but the measured image, no network, no rights, filtered, limited."""
-    (process,) = devnet.backend.named(f"{name}/enclave")
+    (process,) = devnet.backend.find_processes(f"{name}/enclave")
     found = status_of(process)
     assert int(found["CapEff"], 16) == int(found["CapBnd"], 16) == 0
     assert (found["NoNewPrivs"], found["Seccomp"]) == ("1", "2")
@@ -80,7 +80,7 @@ def test_the_main_job_and_every_fault(left: Left) -> None:
 
             for fault in (devnet.pause, devnet.cut):
                 fault("operator-03")
-                assert any(each.paused for each in devnet.backend.named("operator-03"))
+                assert any(each.paused for each in devnet.backend.find_processes("operator-03"))
                 peg_in()
                 devnet.resume("operator-03")
             devnet.partition(["operator-01"])
@@ -88,7 +88,7 @@ def test_the_main_job_and_every_fault(left: Left) -> None:
             devnet.heal()
 
             devnet.kill("operator-04")
-            assert devnet.backend.exit_code("operator-04/enclave") == -signal.SIGKILL
+            assert devnet.backend.get_exit_code("operator-04/enclave") == -signal.SIGKILL
             peg_in()
             devnet.restart("operator-04")
             devnet.kill("operator-01")  # so the one that came back has to sign

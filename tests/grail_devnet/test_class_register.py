@@ -104,8 +104,8 @@ def test_equal_names_of_two_students_and_a_local_one_stay_apart(register):
     labels = Labels(store, ZKBTC)
     labels.read_class()
     labels.give("TOK", his)
-    assert (labels.show(hers), labels.show(his)) == ("TOK@ann", "TOK")
-    assert (labels.find("tok@ann"), labels.find("TOK")) == (hers, his)
+    assert (labels.format_token(hers), labels.format_token(his)) == ("TOK@ann", "TOK")
+    assert (labels.resolve_app("tok@ann"), labels.resolve_app("TOK")) == (hers, his)
     assert labels.names == ("zkBTC", "TOK", "TOK@ann")
     assert labels.owners == {ANN.script: "alice@ann", BEN.script: "alice@ben"}
     assert script_of("alice@ben", store, REGTEST) == BEN.script
@@ -113,7 +113,7 @@ def test_equal_names_of_two_students_and_a_local_one_stay_apart(register):
     register.enroll_student("a", "anna")
     store.write(class_names.FILE, register.save())
     labels.read_class()
-    assert (labels.show(hers), labels.owners[ANN.script]) == ("TOK@anna", "alice@anna")
+    assert (labels.format_token(hers), labels.owners[ANN.script]) == ("TOK@anna", "alice@anna")
 
 
 @pytest.mark.parametrize("name", ["zkBTC", "alice", "<i>@ann", "a@ann\n"])

@@ -82,7 +82,7 @@ serve(*map(Path, sys.argv[1:]))
 def test_A13_it_asks_for_its_configuration_binds_it_and_answers(tmp_path: Path) -> None:
     tmp_path.chmod(0o700)
     (tmp_path / "kms").mkdir(mode=0o700)
-    module = EmulatedModule.draw(AUTHORITY, dict(enumerate(IMAGE)))
+    module = EmulatedModule.generate(AUTHORITY, dict(enumerate(IMAGE)))
     listener, file = open_unix_listener(tmp_path / "module"), tmp_path / "module.json"
     module.save(file)
     threading.Thread(target=serve_module, args=(listener, module, file), daemon=True).start()

@@ -170,7 +170,7 @@ class Hosts:
         shown = RosterShown.from_fields(await call_enclave(line, ROSTER_VIEW))
         folder = self.folders[place]
         return determine_stage(
-            StatusFacts(Board.load(folder), folder.read_report(), await line.status(), shown)
+            StatusFacts(Board.load(folder), folder.read_report(), await line.fetch_status(), shown)
         )
 
 

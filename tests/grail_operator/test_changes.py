@@ -20,7 +20,7 @@ def test_R19_a_newcomer_refuses_a_proposal_that_swaps_his_seat(tmp_path, monkeyp
     last = RosterState(0, seats, 3, key_of("g").public, charter.attesting.images)
     folder, own, other = folder_of(tmp_path, "eve", charter), key_of("1").public, key_of("2").public
     enclave = AsyncMock()
-    enclave.status.return_value.configure_mock(epoch=0, key=own)
+    enclave.fetch_status.return_value.configure_mock(epoch=0, key=own)
     monkeypatch.setattr(changes, "connect_own_enclave", lambda _: nullcontext(enclave))
     monkeypatch.setattr(changes, "call_enclave", AsyncMock())
     monkeypatch.setattr(changes, "_fetch_current_roster", AsyncMock(return_value=last))

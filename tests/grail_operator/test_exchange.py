@@ -80,7 +80,7 @@ def test_a_call_at_an_old_url_does_not_show_that_the_new_one_works(tmp_path, mon
         raise Unavailable("the enclave does not matter here")
 
     def is_called():
-        anyio.run(bob.sync_board, SimpleNamespace(status=status), None)
+        anyio.run(bob.sync_board, SimpleNamespace(fetch_status=status), None)
         return bob._folder.read_report().is_called
 
     monkeypatch.setattr(exchange.HttpTransport, "post", post)

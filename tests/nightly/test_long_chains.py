@@ -62,7 +62,7 @@ def test_large_calls_reach_the_size_limit_first_and_leave_room_for_a_fee_bump(
     net = scenario.net
     monkeypatch.setattr(net, "funds", 0)
     users = [net.wallet(f"saver{number}") for number in range(18)]
-    faucet = Faucet(net.session.node, net.session.faucet())
+    faucet = Faucet(net.session.node, net.session.load_faucet())
     for user in users:
         net.portal.call(faucet.pay, [(user.address, 50_000)] * 110)
     receipts = []

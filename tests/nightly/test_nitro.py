@@ -115,7 +115,7 @@ def test_U13_one_of_four_that_must_all_sign_is_booted(
     def command(self: Launcher, node: str) -> Any:
         if node != VM:
             return enclaves(self, [node])[node]
-        socket, module = self.folder.socket(node), self.folder.module_socket(node)
+        socket, module = self.folder.get_socket_path(node), self.folder.get_module_socket_path(node)
         socket.parent.mkdir(mode=0o700, exist_ok=True)
         given = [eif, "--socket", socket, "--host", socket.with_name(CALLS), "--module", module]
         return [sys.executable, nitro_machine.__file__, *map(str, given), *more]
@@ -131,8 +131,8 @@ def test_U13_one_of_four_that_must_all_sign_is_booted(
 
     with Devnet(operators=4, quorum=4, folder=tmp_path / "net", progress=say) as net:
         say("the network runs")
-        socket = net.folder.socket(VM)
-        print(net.backend.logs(f"{VM}/enclave"))
+        socket = net.folder.get_socket_path(VM)
+        print(net.backend.read_logs(f"{VM}/enclave"))
         transport = SocketTransport([socket], seconds=60)
         status = Status.from_fields(anyio.run(transport.ask, 0, Frame(STATUS)).unwrap())
         assert status.key in {operator.key for operator in net.file.operators}

@@ -82,7 +82,9 @@ def test_a_wallet_keeps_its_own_payments_only(signet) -> None:
     zkbtc = Contract(bytes(32), bytes(32))
     ledger = Ledger(node.inner, Network(SIGNET, ours.outpoint(0)), zkbtc, selective=True)
     ledger.watch_scripts([alice.script])
-    node.portal.call(ledger.follow)
-    assert [coin.sats for coin in ledger.coins(alice.script)] == [50_000]
-    assert ledger.absent(theirs) == theirs
-    assert ledger.inclusion(ours.txid) == node.inclusion(ours.txid, node.getbestblockhash())
+    node.portal.call(ledger.follow_node)
+    assert [coin.sats for coin in ledger.list_coins(alice.script)] == [50_000]
+    assert ledger.select_absent_txids(theirs) == theirs
+    assert ledger.build_inclusion_proof(ours.txid) == node.inclusion(
+        ours.txid, node.getbestblockhash()
+    )

@@ -142,7 +142,7 @@ def test_routes_and_steady_users_of_their_pools_all_go_on(where):
             await net.session.refresh()
             ledger = net.session.ledger
             pools = (ledger.holders(net.contract(name).nft) for name in ("AB", "BC"))
-            return [len(ledger.unconfirmed_below([pool.outpoint])) for [pool] in pools]
+            return [len(ledger.find_unconfirmed_sources([pool.outpoint])) for [pool] in pools]
 
         blocks, last, since = [], None, time.monotonic()
         with ThreadPoolExecutor(len(users)) as threads:

@@ -26,7 +26,7 @@ def tab(tmp_path):
 
 
 def read_units(net, address, token):
-    coins = net.session.ledger.coins(net.session.payee(address))
+    coins = net.session.ledger.list_coins(net.session.resolve_payee(address))
     return sum(coin.units(net.token(token)) for coin in coins)
 
 

@@ -39,7 +39,7 @@ def test_a_retry_pays_the_rest_to_the_same_payee(state, units):
         [receipt] = alice.retry()
         assert (count_burned(net), receipt.units) == (units, units)
         assert units - receipt.fee <= bob.balance("sats") - other_sats <= units + receipt.fee
-        assert (alice.retry(), net.session.store.names(UNFINISHED)) == ([], [])
+        assert (alice.retry(), net.session.store.list_names(UNFINISHED)) == ([], [])
 
 
 def test_the_pending_list_has_both_amounts_and_cancel_drops_the_rest():
@@ -105,6 +105,6 @@ def test_a_later_part_whose_own_record_was_closed_is_not_paid_again():
         net.portal.call(recovery.finish_pending, session, second)
         net.mine(7)
         assert count_burned(net) == 2 * FULL_PART
-        assert not any(name.endswith(PARTS_SUFFIX) for name in session.store.names(SENT))
+        assert not any(name.endswith(PARTS_SUFFIX) for name in session.store.list_names(SENT))
         net.existing("alice").retry()
         assert count_burned(net) == UNITS

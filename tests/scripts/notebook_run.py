@@ -48,7 +48,7 @@ import pathlib, shutil
 if "devnet" in globals():
     _ = shutil.copytree(devnet.file.folder, {to!r}, ignore=shutil.ignore_patterns("node", "run", "hosts", "image", "rogue"))
 elif "net" in globals():  # a simulation has no secrets
-    for name in ["faucet.json", *("wallets/" + each for each in net.session.store.names("wallets"))]:
+    for name in ["faucet.json", *("wallets/" + each for each in net.session.store.list_names("wallets"))]:
         _ = (path := pathlib.Path({to!r}, name)).parent.mkdir(parents=True, exist_ok=True)
         _ = path.write_bytes(net.session.store.read(name))
     _ = pathlib.Path({to!r}, "network.json").write_text('{{"token": "' + net.session.file.token + '"}}')

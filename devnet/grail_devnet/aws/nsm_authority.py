@@ -221,7 +221,7 @@ class Authority:
     zone: Holder
 
     @classmethod
-    def draw(cls, now: datetime) -> Self:
+    def generate(cls, now: datetime) -> Self:
         """Generate a certificate authority. The keys of the root and the region are not kept."""
         root = draw_root(now)
         region = issue(root, f"{secrets.token_hex(8)}.{DOMAIN}.nitro-enclaves", 2, now)

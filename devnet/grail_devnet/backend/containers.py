@@ -359,11 +359,11 @@ class ContainerBackend(ProcessBackend):
 
     # --- running containers ---
 
-    def processes(self) -> list[Process]:
+    def list_processes(self) -> list[Process]:
         """Return all started processes. For a relay, this lists the command that the relay runs."""
         for name in list(self._unlearned):
             self._resolve_relay_child(name)
-        return super().processes()
+        return super().list_processes()
 
     def _resolve_relay_child(self, name: str) -> None:
         """Find the process that a relay has started, and list it instead of the relay."""
@@ -387,7 +387,7 @@ class ContainerBackend(ProcessBackend):
     def kill(self, name: str) -> None:
         """Kill an emulated machine, or one of its processes. Returns when it has ended."""
         super().kill(name)
-        for process in self.named(name):
+        for process in self.find_processes(name):
             if process.name in self._children:
                 self._children[process.name].wait(KILL_SECONDS)
 
@@ -415,7 +415,7 @@ class ContainerBackend(ProcessBackend):
         process_names = (
             None
             if names is None
-            else [process.name for name in names for process in self.named(name)]
+            else [process.name for name in names for process in self.find_processes(name)]
         )
         super().stop(process_names)
         remove_containers(self.client, self.folder, process_names)

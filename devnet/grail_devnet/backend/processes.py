@@ -468,7 +468,7 @@ class ProcessBackend:
         records = [asdict(process) for process in self._processes.values()]
         write_private(self.folder / PROCESSES_FILE, json.dumps(records, indent=1).encode())
 
-    def processes(self) -> list[Process]:
+    def list_processes(self) -> list[Process]:
         """Return all processes that were started, including dead ones."""
         if self.follows_manager:
             self._load_process_list()
@@ -509,16 +509,16 @@ class ProcessBackend:
 
     def forget(self, prefix: str) -> None:
         """Remove dead processes from the list, if their names begin with `prefix`."""
-        for process in self.processes():
+        for process in self.list_processes():
             if process.name.startswith(prefix) and not process.alive:
                 del self._processes[process.name]
         self._save_process_list()
 
-    def named(self, name: str) -> list[Process]:
+    def find_processes(self, name: str) -> list[Process]:
         """Return the processes of a node, or the process with this name. Raises `InvalidInput`."""
-        matches = [p for p in self.processes() if name in (p.name, p.node)]
+        matches = [p for p in self.list_processes() if name in (p.name, p.node)]
         if not matches:
-            nodes = ", ".join(dict.fromkeys(p.node for p in self.processes()))
+            nodes = ", ".join(dict.fromkeys(p.node for p in self.list_processes()))
             error = InvalidInput(
                 f"unknown node: no node is called {name[:60]!r}", hint=f"available: {nodes}"
             )
@@ -526,7 +526,7 @@ class ProcessBackend:
             raise error
         return matches
 
-    def exit_code(self, name: str) -> int | None:
+    def get_exit_code(self, name: str) -> int | None:
         """Return the exit code of a child process.
 
         Returns None while the child runs, and for a process that is not a child of this process.
@@ -536,22 +536,22 @@ class ProcessBackend:
 
     def check_runs(self, name: str) -> None:
         """Raise `Unavailable` with a child process's last lines if the child has ended."""
-        code = self.exit_code(name)
+        code = self.get_exit_code(name)
         if code is not None:
-            raise Unavailable(f"{name} ended (exit code {code}): {self.logs(name, 5)}")
+            raise Unavailable(f"{name} ended (exit code {code}): {self.read_logs(name, 5)}")
 
     def kill(self, name: str) -> None:
         """End a node, or one process of it, without warning. Returns when it has ended."""
-        self._terminate_processes(self.named(name), signal.SIGKILL, KILL_SECONDS)
+        self._terminate_processes(self.find_processes(name), signal.SIGKILL, KILL_SECONDS)
 
     def stop(self, names: Iterable[str] | None = None) -> None:
         """End nodes, or all nodes. Processes that do not end after SIGTERM are killed.
 
         Raises `Unavailable` with the names of processes that could not be ended.
         """
-        targets = self.processes()
+        targets = self.list_processes()
         if names is not None:
-            targets = [process for name in names for process in self.named(name)]
+            targets = [process for name in names for process in self.find_processes(name)]
         for process in targets:
             if process.paused:
                 process.signal(signal.SIGCONT)
@@ -572,7 +572,7 @@ class ProcessBackend:
         deadline = time.monotonic() + timeout
         while survivors and time.monotonic() < deadline:
             time.sleep(0.01)
-            self.processes()
+            self.list_processes()
             survivors = [process for process in survivors if process.alive]
         if survivors and must_exit:
             raise Unavailable(f"could not stop {', '.join(process.name for process in survivors)}")
@@ -589,7 +589,7 @@ class ProcessBackend:
         They continue even if this process is killed in the block.
         """
         active_processes = [
-            process for process in self.processes() if process.alive and not process.paused
+            process for process in self.list_processes() if process.alive and not process.paused
         ]
         with _resume_on_exit(active_processes):
             for process in active_processes:
@@ -608,12 +608,12 @@ class ProcessBackend:
         The face's socket accepts connections, but never answers, which looks like lost packets. The
         node's other processes keep running.
         """
-        self._pause_and_wait(self.named(node)[-1].name)
+        self._pause_and_wait(self.find_processes(node)[-1].name)
 
     def _pause_and_wait(self, name: str) -> None:
         self._send_signal(name, signal.SIGSTOP)
         deadline = time.monotonic() + KILL_SECONDS
-        for process in self.named(name):
+        for process in self.find_processes(name):
             # A process stops only when it next runs, or returns from the kernel.
             while process.alive and not process.paused:
                 if time.monotonic() > deadline:
@@ -621,7 +621,7 @@ class ProcessBackend:
                 time.sleep(0.005)
 
     def _send_signal(self, name: str, signum: signal.Signals) -> None:
-        for process in self.named(name):
+        for process in self.find_processes(name):
             if not process.signal(signum):
                 raise Unavailable(
                     f"{process.name} is not running",
@@ -629,12 +629,12 @@ class ProcessBackend:
                     f"`grail devnet restart {process.node} --name {self.folder.name}`",
                 )
 
-    def logs(self, name: str, lines: int = 40) -> str:
+    def read_logs(self, name: str, lines: int = 40) -> str:
         """Return the last lines that a node's processes wrote.
 
         Control characters are escaped, because they could change the user's terminal (threat D21).
         """
-        processes = self.named(name)
+        processes = self.find_processes(name)
         parts = []
         for process in processes:
             text = self._read_process_log(process, lines)

@@ -38,7 +38,7 @@ def choose_devnet_to_delete(*, can_ask: bool) -> str:
             f"several devnets are running: {', '.join(others)}", hint=_format_naming_hint(others)
         )
     name = others[0]
-    manager = StateFolder(get_network_folder(name)).manager()
+    manager = StateFolder(get_network_folder(name)).find_manager()
     if has_stopped_default and manager is not None and not manager.daemon:
         raise InvalidInput(
             f"devnet {DEFAULT} is stopped, and a running program (process {manager.pid}) owns "
@@ -49,7 +49,7 @@ def choose_devnet_to_delete(*, can_ask: bool) -> str:
 
 
 def _is_running(name: str) -> bool:
-    return StateFolder(get_network_folder(name)).manager() is not None
+    return StateFolder(get_network_folder(name)).find_manager() is not None
 
 
 def _ask_for_name(names: list[str]) -> str:

@@ -71,7 +71,7 @@ class Image:
         pcrs = self.pcrs
         return tuple(pcrs[index] for index in sorted(pcrs))
 
-    def measurement(self, configuration: bytes | None = None) -> Measurement:
+    def build_measurement(self, configuration: bytes | None = None) -> Measurement:
         """Return the measurement by which an attestation policy accepts this image.
 
         With a `configuration`, the policy accepts only enclaves that have this configuration file.

@@ -48,7 +48,7 @@ IMAGE = (measure_sources(read_enclave_sources()), b"\x02" * 48, b"\x03" * 48)
 class Attestation:
     """The certificate authority of all security modules in a network."""
 
-    authority: Authority = field(default_factory=lambda: Authority.draw(datetime.now(UTC)))
+    authority: Authority = field(default_factory=lambda: Authority.generate(datetime.now(UTC)))
 
     def terms(self) -> Attesting:
         """Return the settings by which enclaves check each other's documents."""
@@ -59,4 +59,4 @@ class Attestation:
         pcrs = dict(enumerate(IMAGE))
         pcrs[0] = pcr0
         pcrs[pcr.CONFIGURATION] = pcr.measured(configuration.to_json().encode())
-        return Module(EmulatedModule.draw(self.authority, pcrs).answer)
+        return Module(EmulatedModule.generate(self.authority, pcrs).answer)

@@ -34,7 +34,7 @@ async def _find_lagging_operator(
     running = [operator for operator in operators if operator.is_running]
     needed_heartbeats = min(configuration.quorum, len(running))
     for operator in running:
-        status = await operator.line.status()
+        status = await operator.line.fetch_status()
         if status.epoch is None:  # its host has not shown it the roster on the chain yet
             return operator
         if configuration.attesting is not None:

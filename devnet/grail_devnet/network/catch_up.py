@@ -68,7 +68,7 @@ async def wait_until_caught_up(
             lowest = min(enclave_height for _, enclave_height, _ in positions)
             progress(StepUpdate(f"the operators have read {lowest:,} of {height:,} blocks"))
         if not behind or anyio.current_time() > deadline:
-            return sorted(map(file.name_of, behind)), None not in current_outpoints
+            return sorted(map(file.get_operator_name, behind)), None not in current_outpoints
         await anyio.sleep(POLL_SECONDS)
 
 

@@ -20,7 +20,9 @@ def working(operator: Operator) -> tuple[str, str]:
     first_zone = next(iter(nodes))
     if len(nodes) == 1:
         return first_zone, nodes[first_zone]
-    store = open_store(str(_get_state_folder(operator).store(operator.name)), durable=False)
+    store = open_store(
+        str(_get_state_folder(operator).get_store_path(operator.name)), durable=False
+    )
     try:
         zone = store.read_lease().zone or first_zone
     finally:
@@ -38,7 +40,7 @@ def open_socket_transport(operators: Iterable[Operator]) -> SocketTransport:
         [
             operator.socket
             if len(operator.zones) < 2
-            else _get_state_folder(operator).socket(working(operator)[1])
+            else _get_state_folder(operator).get_socket_path(working(operator)[1])
             for operator in operators
         ]
     )

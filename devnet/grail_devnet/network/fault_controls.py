@@ -113,7 +113,7 @@ class FaultControls(DevnetHandle):
         Raises `Incorrect` if the operator accepts the enclave, and `InvalidInput` for an unknown
         operator or file.
         """
-        return self._portal.call(attempt, self.folder, self.file.operator(operator), changed)
+        return self._portal.call(attempt, self.folder, self.file.get_operator(operator), changed)
 
     def equivocate(self, operator: str) -> Equivocated:
         """Have an operator sign two conflicting lists of operators, each for half of the others.
@@ -122,4 +122,4 @@ class FaultControls(DevnetHandle):
         with `rogue`. Raises `Refused` if the operator's build is honest, and `InvalidInput` for an
         unknown operator.
         """
-        return self._portal.call(equivocate, self.file.operator(operator))
+        return self._portal.call(equivocate, self.file.get_operator(operator))

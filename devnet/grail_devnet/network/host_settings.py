@@ -35,7 +35,7 @@ def write_settings(
     def build_key_settings(key: KmsKey) -> dict[str, str]:
         return {
             "arn": key.arn,
-            "credentials": str(folder.credentials(name)),
+            "credentials": str(folder.get_credentials_path(name)),
             "server": key_service.read_address(folder.kms),
             "root": str(folder.root),
         }
@@ -43,7 +43,7 @@ def write_settings(
     *earlier_keys, key = KmsKey.load_operator_keys(folder.kms, name)
     for zone, machine in name_replicas(name, zones).items():
         settings = {
-            "socket": str(folder.socket(machine)),
+            "socket": str(folder.get_socket_path(machine)),
             "port": int(url.rpartition(":")[2]),
             "token": token,
             "tokens": [folder.hosts_token()],
@@ -56,7 +56,7 @@ def write_settings(
             "apps": str(folder.apps(machine)),
             "files": str(folder.files),
             "calls": str(folder.calls(machine)),
-            "store": str(folder.store(name)),
+            "store": str(folder.get_store_path(name)),
             "key": build_key_settings(key),
             "earlier_keys": [build_key_settings(old_key) for old_key in earlier_keys],
             "zone": zone if len(zones) > 1 else "",

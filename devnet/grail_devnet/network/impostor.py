@@ -48,8 +48,8 @@ async def attempt(folder: StateFolder, operator: Operator, changed: str = CHANGE
 @contextlib.asynccontextmanager
 async def _run_enclave(folder: StateFolder, image: Image, work_dir: Path) -> AsyncIterator[Path]:
     """Run an enclave from this image, with its own security module. Yields the enclave's socket."""
-    build = image.measurement(folder.configuration.read_bytes())
-    module = EmulatedModule.draw(Authority.load(folder.path), build.pcrs)
+    build = image.build_measurement(folder.configuration.read_bytes())
+    module = EmulatedModule.generate(Authority.load(folder.path), build.pcrs)
     module.save(work_dir / "module.json")
     module_socket = work_dir / "m" / "s"
     socket = ensure_private_folder(work_dir / "e") / "s"

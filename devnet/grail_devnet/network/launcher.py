@@ -69,7 +69,7 @@ class Launcher:
         `Unavailable`.
         """
         enclave_sandbox = _detect_sandbox(folder)
-        authority = Authority.draw(read_system_clock())
+        authority = Authority.generate(read_system_clock())
         authority.save(folder.path)
         write_private(folder.sandbox, json.dumps({"missing": enclave_sandbox.missing}).encode())
         image = launch.write_image(folder.image)
@@ -151,17 +151,17 @@ class Launcher:
         measurement_file = (
             self.folder.measurement if is_first_build else self.image.folder.with_suffix(".json")
         )
-        believe(measurement_file, self.image.measurement(configuration))
+        believe(measurement_file, self.image.build_measurement(configuration))
         ensure_private_folder(self.folder.path / "modules")
         if port is not None:
             key_service.create_settings(self.folder.kms, self.authority, port)
         for node in nodes:
-            pcrs = self.image_of(node).measurement(configuration).pcrs
-            EmulatedModule.draw(self.authority, pcrs).save(self.folder.module(node))
+            pcrs = self.image_of(node).build_measurement(configuration).pcrs
+            EmulatedModule.generate(self.authority, pcrs).save(self.folder.module(node))
         for name in sorted({operator_of(node) for node in nodes}):
             key = KmsKey.generate(name, [self.image_of(name).pcrs[0].hex()])
             key.save(self.folder.kms)
-            write_private(self.folder.credentials(name), key.export_credentials())
+            write_private(self.folder.get_credentials_path(name), key.export_credentials())
         return self.modules_again(nodes, keys=port is not None)
 
     def modules_again(self, nodes: Sequence[str], *, keys: bool) -> Hosted:
@@ -171,7 +171,7 @@ class Launcher:
         """
         arguments = ["--kms", str(self.folder.kms)] if keys else []
         for name in nodes:
-            socket = self.folder.module_socket(name)
+            socket = self.folder.get_module_socket_path(name)
             ensure_private_folder(socket.parent)
             socket.unlink(missing_ok=True)  # left by a killed process
             arguments += ["--socket", str(socket)]
@@ -193,8 +193,8 @@ class Launcher:
 
     def _build_enclave_command(self, node: str) -> Command:
         image = self.image_of(node)
-        socket = self.folder.socket(node)
-        module = self.folder.module_socket(node)
+        socket = self.folder.get_socket_path(node)
+        module = self.folder.get_module_socket_path(node)
         ensure_private_folder(socket.parent)
         if not self.sandbox.confines:
             root = image.folder

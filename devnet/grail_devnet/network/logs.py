@@ -53,7 +53,9 @@ def _read_container_logs(folder: Path, lines: int) -> dict[str, str]:
     """The container engine has the newest lines of running enclaves."""
     try:
         with closing(backends.attach_backend(folder)) as backend:
-            return {each.name: backend.logs(each.name, lines) for each in backend.processes()}
+            return {
+                each.name: backend.read_logs(each.name, lines) for each in backend.list_processes()
+            }
     except Unavailable:  # the engine is down, but the files are still worth reading
         return {}
 

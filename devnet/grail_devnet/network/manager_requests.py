@@ -29,7 +29,7 @@ def ask_manager(folder: StateFolder, what: str, about: object, seconds: float = 
 
     Raises the error of a failed action, as `InvalidInput` or `Unavailable`.
     """
-    manager = folder.manager()
+    manager = folder.find_manager()
     if manager is None or not manager.daemon:
         raise Unavailable(
             "only the program that runs this network can start and stop its processes",
@@ -39,7 +39,7 @@ def ask_manager(folder: StateFolder, what: str, about: object, seconds: float = 
     request = ensure_private_folder(folder.requests) / name
     write_private(request, json.dumps({what: about}).encode())
     deadline = time.monotonic() + seconds
-    while time.monotonic() < deadline and folder.manager() == manager:
+    while time.monotonic() < deadline and folder.find_manager() == manager:
         try:
             response = json.loads(request.read_text())
         except FileNotFoundError:

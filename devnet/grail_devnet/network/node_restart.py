@@ -37,7 +37,7 @@ _LOGGED_HEIGHT = re.compile(r"(?:UpdateTip: new best|hashBestChain)=\w+ height=(
 
 def stop_cleanly(backend: ProcessBackend) -> None:
     """End all processes of a running devnet, and record whether its node has saved its state."""
-    processes = {process.name: process for process in backend.processes()}
+    processes = {process.name: process for process in backend.list_processes()}
     node = processes.pop(PROCESS, None)
     if node is None:  # it is the user's own
         return
@@ -45,9 +45,9 @@ def stop_cleanly(backend: ProcessBackend) -> None:
     node.signal(signal.SIGCONT)
     was_alive = node.signal(signal.SIGTERM)
     backend.stop(processes)
-    while was_alive and backend.exit_code(PROCESS) is None and time.monotonic() < deadline:
+    while was_alive and backend.get_exit_code(PROCESS) is None and time.monotonic() < deadline:
         time.sleep(0.01)
-    if backend.exit_code(PROCESS) == 0:
+    if backend.get_exit_code(PROCESS) == 0:
         with suppress(OSError):  # without the marker, the next start only takes longer
             StateFolder(backend.folder).node_flushed.touch(mode=0o600)
 

@@ -15,7 +15,7 @@ def partition_operators(file: NetworkFile, groups: Iterable[Iterable[str]]) -> N
     """Tell each host which hosts it cannot reach. Operators without a group form one more."""
     named_groups = [set(group) for group in groups]
     for name in sorted(set().union(*named_groups)):
-        file.operator(name)
+        file.get_operator(name)
     if len(set().union(*named_groups)) < sum(map(len, named_groups)):
         raise InvalidInput("an operator is in two groups", hint="list each operator at most once")
     urls = {operator.name: operator.url for operator in file.operators}

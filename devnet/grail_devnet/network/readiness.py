@@ -77,7 +77,7 @@ async def wait_for_signers(
     file: NetworkFile, backend: ProcessBackend, node: Node, configuration: Configuration
 ) -> list[str]:
     """Wait until no operator is catching up. Returns the names of those that time out."""
-    if not list_running_operators(file.operators, backend.processes()):
+    if not list_running_operators(file.operators, backend.list_processes()):
         return []
     try:
         if await node.gettxout(configuration.network.grail_outpoint, mempool=False) is not None:
@@ -89,7 +89,7 @@ async def wait_for_signers(
     async with HttpTransport(hosts, timeout=ASK_SECONDS) as transport:
         while True:
             # Another program may inject a failure meanwhile.
-            running = list_running_operators(file.operators, backend.processes())
+            running = list_running_operators(file.operators, backend.list_processes())
             ranks = {operator.key: file.operators.index(operator) for operator in running}
             answers = await fetch_readiness(transport, ranks, ASK_SECONDS)
             if answers.unreadable:
@@ -99,5 +99,5 @@ async def wait_for_signers(
                 group = [operator.key for operator in running if operator.name in names]
                 lagging |= find_lagging_keys(group, answers.reports)
             if not lagging or anyio.current_time() > deadline:
-                return sorted(map(file.name_of, lagging))
+                return sorted(map(file.get_operator_name, lagging))
             await anyio.sleep(POLL_SECONDS)

@@ -72,7 +72,7 @@ async def restart(backend: ProcessBackend, file: NetworkFile, names: Sequence[st
     Raises `InvalidInput` if a node is unknown or no process is dead, and `Unavailable` if a process
     does not start.
     """
-    processes = [process for name in names for process in backend.named(name)]
+    processes = [process for name in names for process in backend.find_processes(name)]
     dead_names = [process.name for process in processes if not process.alive]
     if not dead_names:
         raise InvalidInput(f"{', '.join(names)} is running already")
@@ -94,7 +94,7 @@ async def restart(backend: ProcessBackend, file: NetworkFile, names: Sequence[st
             hosts.append(process_name)
     # a host with standbys listens only once its enclave is the active one
     for process_name in hosts:
-        owner = file.operator(operator_of(process_name.partition("/")[0]))
+        owner = file.get_operator(operator_of(process_name.partition("/")[0]))
         await _wait_until_listening(backend, process_name, owner.url)
 
 
@@ -121,7 +121,7 @@ def _get_log_path(backend: ProcessBackend, name: str) -> Path:
 
 async def _restart_enclave(backend: ProcessBackend, file: NetworkFile, name: str) -> None:
     """Start a node's enclave from the same build as before, and wait until it has its key."""
-    operator = file.operator(operator_of(name))
+    operator = file.get_operator(operator_of(name))
     launcher = await anyio.to_thread.run_sync(Launcher.again, StateFolder(file.folder), [name])
     backend.start(name, {ENCLAVE[1:]: launcher.enclave(name)}, behind=True)
     await _wait_for_enclave_key(backend, operator, [name])
@@ -224,7 +224,7 @@ async def _rebroadcast_unconfirmed(file: NetworkFile, node: Node) -> None:
     """
     store = DiskStore.open(file.folder)
     records = list[Sent]()
-    for name in store.names(SENT):
+    for name in store.list_names(SENT):
         with suppress(GrailError):  # the wallet reports a damaged file
             records.append(Sent.parse(store.read(f"{SENT}/{name}") or b""))
     replaced_txids = {txid for record in records for txid in record.replaces}
@@ -306,7 +306,7 @@ async def _resume_operators(file: NetworkFile, backend: ProcessBackend, progress
     await start_nodes(names, backend, launcher)
     for operator in file.operators:
         await _wait_for_enclave_key(backend, operator, nodes[operator.name])
-    backend.processes()  # saves the enclaves' process ids, which are known by now
+    backend.list_processes()  # saves the enclaves' process ids, which are known by now
 
 
 async def salvage(

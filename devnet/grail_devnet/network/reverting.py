@@ -35,7 +35,7 @@ def pause_and_save(network: Path, name: str, own_backend: ProcessBackend | None)
 def check_revertible(folder: StateFolder) -> None:
     """Raise `NotOnThisNetwork` unless this process or a daemon runs the devnet and its node."""
     users_node.reject_if_users_node(folder.path, "reverting to a saved state")
-    manager = folder.manager()
+    manager = folder.find_manager()
     if manager is not None and not manager.daemon and not folder.is_ours:
         raise NotOnThisNetwork(
             f"another program runs this devnet (process {manager.pid}), and only it can revert",

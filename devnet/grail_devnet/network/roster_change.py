@@ -145,7 +145,7 @@ class RosterChange:
     async def check(self, remove: Collection[str], add: int, quorum: int | None) -> None:
         """Raise `InvalidInput` if this change is impossible, before new operators are started."""
         state = await self.newest()
-        leavers = [self.file.operator(name) for name in sorted(set(remove))]
+        leavers = [self.file.get_operator(name) for name in sorted(set(remove))]
         if non_members := [operator.name for operator in leavers if operator.key not in state.keys]:
             raise InvalidInput(
                 f"{non_members[0]} is no longer in the roster", hint="stop it with `retire`"
@@ -182,7 +182,8 @@ class RosterChange:
     async def _find_pending_leavers(self) -> set[XOnlyKey]:
         """Return the keys that the last change removed, unless their entries were copied."""
         statuses = await self._gather_from_operators(
-            self._list_live_operators(), lambda operator: _make_enclave_client(operator).status()
+            self._list_live_operators(),
+            lambda operator: _make_enclave_client(operator).fetch_status(),
         )
         seats = max((status.seats for status in statuses.values()), key=len, default=())
         removed_keys = set(seats[-2].keys) - set(seats[-1].keys) if len(seats) > 1 else set()
@@ -262,7 +263,7 @@ class RosterChange:
         first_index = max(numbers)
         count = len(ports)
         # Skip the names of removed operators: a newcomer could not open the records that they left.
-        while self.folder.credentials(genesis.operator_name(first_index)).exists():
+        while self.folder.get_credentials_path(genesis.operator_name(first_index)).exists():
             first_index += 1
         urls = {number: o.url for number, o in zip(numbers, operators, strict=True)}
         urls |= {
@@ -291,7 +292,7 @@ class RosterChange:
                 status = await startup.wait_for(transport, index, deadline)
                 name = genesis.operator_name(index)
                 url = hosts[index].url
-                socket = self.folder.socket(plan.nodes[index])
+                socket = self.folder.get_socket_path(plan.nodes[index])
                 newcomers.append(Operator(name, status.key, url, socket, plan.zones_of(index)))
                 self.progress(f"{name} has started")
         await startup.start_standbys(indices, launcher)
@@ -568,7 +569,7 @@ class RosterChange:
 
         async def has_active_share(operator: Operator) -> bool:
             enclave = _make_enclave_client(operator)
-            seats = (await enclave.status()).seats
+            seats = (await enclave.fetch_status()).seats
             return await enclave.has_share(terms) and bool(seats and seats[-1].begun)
 
         await self._poll_until_ready(
@@ -581,7 +582,7 @@ class RosterChange:
 
     def _is_enclave_running(self, operator: Operator) -> bool:
         name = f"{clusters.working(operator)[1]}/enclave"
-        processes = (process for process in self.backend.processes() if process.name == name)
+        processes = (process for process in self.backend.list_processes() if process.name == name)
         return any(process.alive and not process.paused for process in processes)
 
     async def _wait_for_epoch(
@@ -593,7 +594,7 @@ class RosterChange:
         """
 
         async def has_reached_epoch(operator: Operator) -> bool:
-            enclave_epoch = (await _make_enclave_client(operator).status()).epoch
+            enclave_epoch = (await _make_enclave_client(operator).fetch_status()).epoch
             return enclave_epoch is not None and enclave_epoch >= epoch
 
         description = f"updated to the roster of epoch {epoch}"

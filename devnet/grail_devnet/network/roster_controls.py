@@ -209,7 +209,7 @@ class RosterControls(DevnetHandle):
         roster` then shows the request. Raises `InvalidInput` for an operator outside the roster,
         and `Unavailable` for an operator that is down or cut off.
         """
-        operator = self.file.operator(name)
+        operator = self.file.get_operator(name)
         self._portal.call(self._make_roster_change().leave, operator, leaving=leaving)
 
     def retire(self, *names: str) -> None:

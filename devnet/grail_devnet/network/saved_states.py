@@ -182,7 +182,7 @@ def set_aside(network: Path) -> str:
     folder = StateFolder(network)
     folder.check_not_stopped()
     has_users = any(network.glob("wallets/*.json")) or any(network.glob(f"{FUNDED_DIR}/*"))
-    if folder.manager() is not None or not has_users:
+    if folder.find_manager() is not None or not has_users:
         return ""
     folder.check_known()
     claim = Claim.take(network, keep=True)

@@ -165,7 +165,7 @@ class Started:
             statuses = await self._start_all_operators(node, host_ports, launcher)
             self.progress("first roster")
             first_nodes = self.plan.nodes[: self.plan.operators]
-            sockets = SocketTransport([self.folder.socket(node) for node in first_nodes])
+            sockets = SocketTransport([self.folder.get_socket_path(node) for node in first_nodes])
             keys = [status.key for status in statuses]
             placement = self.plan.replicas, self.plan.zones
             roster = await genesis.agree_on_roster(
@@ -259,7 +259,7 @@ class Started:
             for index in range(len(hosts)):
                 statuses.append(await self.wait_for(transport, index, deadline))
                 self.progress(f"{len(statuses)} of {len(hosts)} operators")
-        self.backend.processes()  # saves the enclaves' process ids, which are known by now
+        self.backend.list_processes()  # saves the enclaves' process ids, which are known by now
         return statuses
 
     async def start_operators(
@@ -323,7 +323,7 @@ class Started:
                 name,
                 status.key,
                 f"http://127.0.0.1:{port}",
-                self.folder.socket(self.plan.nodes[index]),
+                self.folder.get_socket_path(self.plan.nodes[index]),
                 self.plan.zones_of(index),
             )
             for index, (name, port, status) in enumerate(
@@ -353,7 +353,7 @@ async def start_nodes(nodes: Sequence[str], backend: ProcessBackend, launcher: L
         for node in nodes:
             backend.start(node, {"host": Hosted(("--config", str(launcher.folder.host(node))))})
         deadline = time.monotonic() + READY_SECONDS
-        missing_sockets = [launcher.folder.module_socket(node) for node in nodes]
+        missing_sockets = [launcher.folder.get_module_socket_path(node) for node in nodes]
         while missing_sockets := [path for path in missing_sockets if not path.is_socket()]:
             backend.check_runs(f"{launcher.modules_node}/{NSM}")
             backend.check_runs(f"{NSM}/{NSM}")  # joiners need its key service too

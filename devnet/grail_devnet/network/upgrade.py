@@ -57,7 +57,9 @@ def installed(folder: StateFolder, configuration: Configuration) -> Image:
             launch.remove_folder(new_image.folder)
             return existing_image
     target = folder.build(len(folder.builds) + 1)
-    believe(target.with_suffix(".json"), new_image.measurement(folder.configuration.read_bytes()))
+    believe(
+        target.with_suffix(".json"), new_image.build_measurement(folder.configuration.read_bytes())
+    )
     return measured_before(new_image.folder.rename(target))
 
 
@@ -116,9 +118,9 @@ class Upgrade:
                     f"--remove {operator.name} --add 1 --name {self.file.name}",
                 ) from exc
             authority = Authority.load(self._folder.path)
-            build = self.image.measurement(self._folder.configuration.read_bytes())
+            build = self.image.build_measurement(self._folder.configuration.read_bytes())
             for node in nodes:
-                module = EmulatedModule.draw(authority, build.pcrs)
+                module = EmulatedModule.generate(authority, build.pcrs)
                 module.save(self._folder.module(node))
         self._generate_next_kms_key(operator, new_pcr0)
         await self._restart_enclaves(nodes, *nodes)
@@ -133,7 +135,7 @@ class Upgrade:
         them a newer key, they do not start.
         """
         self.backend.stop(f"{node}/enclave" for node in nodes)
-        with closing(open_store(str(self._folder.store(operator.name)))) as store:
+        with closing(open_store(str(self._folder.get_store_path(operator.name)))) as store:
             store.open()  # from now on, no write of the ended enclave can arrive
             arn = SealedKey.parse(store.get(KEY) or b"").arn
         keys = KmsKey.load_operator_keys(self._folder.kms, operator.name)

@@ -93,7 +93,7 @@ class AppCopier:
     async def fetch_missing_files(self) -> float | None:
         """Read new blocks, and fetch what is due. Returns a longer pause if a handover is stuck."""
         await self.chain.scan_new_blocks()
-        status = await self._enclave.status()
+        status = await self._enclave.fetch_status()
         now = time.monotonic()
         first_backoff = now + FIRST_WAIT, FIRST_WAIT
         self._backoffs = {
@@ -154,7 +154,7 @@ class AppCopier:
         keys = sorted({key for seat in status.seats[-2:] for key in seat.keys} - {status.key})
         previous_members = {index for index, key in enumerate(keys) if key in previous_seat.keys}
         required_denials = previous_seat.quorum - (status.key in previous_seat.keys)
-        async with self._peers.ranked(keys) as hosts:
+        async with self._peers.open_transport(keys) as hosts:
             members = _MemberDownloader(
                 self._store, cast(HostTransport, hosts), previous_members, required_denials, claim
             )

@@ -49,7 +49,7 @@ class BlockWatcher:
 
     async def _is_enclave_starting(self) -> bool:
         try:
-            await self._enclave.status()
+            await self._enclave.fetch_status()
         except Unavailable as exc:
             return str(exc) == STARTING_MESSAGE
         return False

@@ -121,12 +121,12 @@ class Finisher:
             if await self._node.gettxout(outpoint) is None:
                 # The node knows a spend, unless it lacks the parent, which may still arrive.
                 return await self._is_known_to_node(outpoint.txid)
-        scope = (await self._enclave.status()).scope
+        scope = (await self._enclave.fetch_status()).scope
         if votes[0].head.roster != scope.roster:
             return True  # the lock has lapsed with its epoch
         job = await asyncio.to_thread(SigningJob.read, self._network, request)
         try:
-            async with self._peers.ranked(scope.keys) as transport:
+            async with self._peers.open_transport(scope.keys) as transport:
                 signing_result = await collect(
                     job,
                     self._network,

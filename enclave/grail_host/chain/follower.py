@@ -68,12 +68,12 @@ class Follower:
         async with self._lock:
             tip = await self._node.getbestblockhash()
             status = await self._sync_to(tip)
-        return tip, status if status.best.hash == tip else await self._enclave.status()
+        return tip, status if status.best.hash == tip else await self._enclave.fetch_status()
 
     async def _sync_to(self, tip: BlockHash) -> Status:
         """Send the missing headers. Returns the status that the enclave had before."""
         now = time.monotonic()
-        status = await self._enclave.status()
+        status = await self._enclave.fetch_status()
         if status.best.hash != tip:
             await self._send_missing_headers(status.best)
         self._synced_tip = tip

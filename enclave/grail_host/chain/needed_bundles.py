@@ -94,7 +94,7 @@ class NeededBundles:
     ) -> list[Bundle]:
         if not self._record.epochs:  # all rosters have the same addresses
             self._record = build_roster_record(
-                self._configuration, (await self._enclave.status()).seats
+                self._configuration, (await self._enclave.fetch_status()).seats
             )
         if not self._record.epochs:
             return []  # such an enclave signs nothing

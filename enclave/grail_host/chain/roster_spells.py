@@ -87,7 +87,7 @@ class RosterSpellWatcher:
 
     async def sync_rosters(self) -> None:
         """Send the enclave new roster transactions. Raises `Unavailable` or `Refused`."""
-        status = await self._enclave.status()
+        status = await self._enclave.fetch_status()
         if status.keys != self._members:  # a founder refuses the deploy until it accepts the roster
             self._members = status.keys
             self._rejected_outpoint = None
@@ -104,7 +104,7 @@ class RosterSpellWatcher:
     async def _send_final_roster_txs(self) -> OutPoint | None:
         """Send all new transactions. Returns the NFT's newest output that the enclave knows."""
         while True:
-            status = await self._enclave.status()
+            status = await self._enclave.fetch_status()
             roster_tx = await self._find_first_unrecorded_tx(status)
             if roster_tx is None or roster_tx.nft_outpoint == self._rejected_outpoint:
                 return status.port

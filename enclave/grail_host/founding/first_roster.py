@@ -268,7 +268,7 @@ async def advance_founding(
             new_statement = await _run_ready_steps(enclave, founders, own)
             if new_statement != own:
                 return new_statement
-    status = await enclave.status()
+    status = await enclave.fetch_status()
     new_statement = reset_if_key_changed(own, status.key)
     if new_statement != own or own.founded or status.epoch is not None:
         return new_statement

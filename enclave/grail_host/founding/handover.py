@@ -31,7 +31,7 @@ async def complete_takeover(
     stored. This copies those that are still missing. Raises `Unavailable` if some may be missing.
     Its host must also have that roster's apps: `apps_epoch` is the host's `AppCopier.epoch`.
     """
-    status = await enclave.status()
+    status = await enclave.fetch_status()
     own = reset_if_key_changed(own, status.key)
     if not status.epoch or status.index is None or own.settled == status.epoch:
         return own

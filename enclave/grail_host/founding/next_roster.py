@@ -198,7 +198,7 @@ async def agree_to_roster(
     a restarted enclave forgets whom to link with. Raises `InvalidInput` for a proposal that is
     outdated or for other keys, `StatementInvalid`, and the enclave's `Refused` or `Unavailable`.
     """
-    status = await enclave.status()
+    status = await enclave.fetch_status()
     own = reset_if_key_changed(own, status.key)
     key = status.key
     if status.epoch is None or status.epoch < last.epoch:
@@ -291,6 +291,6 @@ async def request_removal(enclave: EnclaveClient, *, leaving: bool = True) -> No
 
     The enclave forgets the request when it restarts. Raises `InvalidInput` if it has no seat.
     """
-    if (await enclave.status()).index is None:
+    if (await enclave.fetch_status()).index is None:
         raise InvalidInput("this operator is not in the newest roster")
     await call_enclave(enclave, frames.ROSTER_LEAVE, leaving)

@@ -129,7 +129,7 @@ class EntryCopier:
 
         Raises `Unavailable`, `Refused` or `DecodeError`.
         """
-        status = await self._enclave.status()
+        status = await self._enclave.fetch_status()
         now = time.monotonic()
         if status.roster != self._roster and status.epoch and status.index is not None:
             self._roster = status.roster
@@ -150,7 +150,7 @@ class EntryCopier:
     async def inherit_entries(self, status: Status) -> None:
         """Copy all entries of the previous roster. Raises `Unavailable` if some may be missing."""
         keys, rosters = _list_other_members(status)
-        async with self._peers.ranked(keys) as transport:
+        async with self._peers.open_transport(keys) as transport:
             responders, missing_count = await self._copy_missing_entries(
                 transport, rosters, fetch_all=True
             )
@@ -173,7 +173,7 @@ class EntryCopier:
         own_versions = {
             owner: version async for owner, version in iter_entry_versions(self._enclave.ask)
         }
-        async with self._peers.ranked(keys) as transport:
+        async with self._peers.open_transport(keys) as transport:
             send_frame = partial(transport.ask, self._rng.randrange(len(keys)))
             if await _list_newer_entries(send_frame, own_versions):
                 await self._copy_missing_entries(transport, rosters)

@@ -217,7 +217,7 @@ class LinkRelay:
         # If the enclave is not up yet, fail once here, not for each link. Where keys decide who
         # dials, ask each time: an enclave without a seat gets a new key when it restarts.
         if self._key is None or not all(host.url.startswith(LOCAL_URL_PREFIX) for host in hosts):
-            self._key = (await self._enclave.status()).key
+            self._key = (await self._enclave.fetch_status()).key
         if self._transport is None or hosts != self._hosts:
             await self._close_connections()
             self._transport = await self._stack.enter_async_context(self._peers.connect_all())
@@ -248,7 +248,7 @@ class LinkRelay:
         if not self._failures:
             self._membership_at_failure = None
             return
-        seats = (await self._enclave.status()).seats
+        seats = (await self._enclave.fetch_status()).seats
         membership = self._key, [(host, host.key) for host in self._hosts], seats and seats[-1].keys
         if self._membership_at_failure not in (None, membership):
             self._failures.clear()

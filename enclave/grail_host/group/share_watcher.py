@@ -98,7 +98,7 @@ class ShareWatcher:
 
     async def hand_over_if_due(self) -> None:
         """Hand the key over, if members lack it and it is this host's turn."""
-        status = await self._enclave.status()
+        status = await self._enclave.fetch_status()
         roster_id = status.roster
         index = status.index
         self._is_pending = False
@@ -149,7 +149,7 @@ class ShareWatcher:
         signatures = reply.unwrap()
         if not isinstance(signatures, list) or len(signatures) != len(keys):
             raise Unavailable("the enclave did not sign its host's permissions for the handover")
-        async with self._peers.ranked(keys) as transport:
+        async with self._peers.open_transport(keys) as transport:
             rosters = []
             for seat in status.seats:
                 indices = tuple(map(keys.index, seat.keys))

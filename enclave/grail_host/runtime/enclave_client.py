@@ -61,12 +61,12 @@ class EnclaveClient(ABC):
         """Send a frame and return the reply. Raises `Unavailable` or `DecodeError`."""
         return Reply.parse(await self.ask_raw(frame.raw), frame.kind)
 
-    async def status(self) -> Status:
+    async def fetch_status(self) -> Status:
         """The enclave's status. Raises `Unavailable`, `Refused` or `DecodeError`."""
         return _parse_status_reply(await self.ask_raw(_STATUS_FRAME))
 
     async def has_share(self, terms: KeyTerms) -> bool:
-        """Whether the enclave has a share of the group key for this roster. Raises as `status`."""
+        """Whether the enclave has a share of this roster's group key. Raises as `fetch_status`."""
         return bool(read_words((await self.ask(Frame(KEY_GROUP, terms.fields()))).unwrap()))
 
     @abstractmethod

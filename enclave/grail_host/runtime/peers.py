@@ -93,7 +93,7 @@ class Peers:
         return self._connect(self.hosts)
 
     @contextlib.asynccontextmanager
-    async def ranked(self, keys: Sequence[XOnlyKey]) -> AsyncIterator[Transport]:
+    async def open_transport(self, keys: Sequence[XOnlyKey]) -> AsyncIterator[Transport]:
         """Open connections to the operators with these keys, numbered in the order of `keys`.
 
         If the settings do not contain the key of a host's enclave, the host is asked for it. A host

@@ -290,7 +290,7 @@ class Api:
         """The host's status, even if the enclave does not answer."""
         self._charge_request(request, 0)
         try:
-            enclave_status = await self._get_service_for_caller(request).enclave.status()
+            enclave_status = await self._get_service_for_caller(request).enclave.fetch_status()
         except GrailError as exc:
             host_status = HostStatus(f"down: {ENCLAVE_DOWN if _is_anonymous(request) else exc}")
         else:

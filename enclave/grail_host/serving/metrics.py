@@ -133,7 +133,7 @@ class Metrics:
 
         enclave = self._service.enclave
         status, height = await asyncio.gather(
-            _await_or_none(enclave.status()), _await_or_none(self._node.getblockcount())
+            _await_or_none(enclave.fetch_status()), _await_or_none(self._node.getblockcount())
         )
         set_gauge("host_working", "1 on the working machine, 0 on standby.", self._is_working())
         set_gauge("enclave_up", "1 if the enclave responds.", status is not None)

@@ -71,7 +71,7 @@ def format_theft(chain: AuditChain, plan: TheftPlan) -> Iterator[str]:
     for move in (*honest, *calls):
         yield format_step(chain, move.step, move.result)
     when = "one transaction" if len(calls) == 1 else f"{len(calls)} transactions of one block"
-    money = NO_DECIMALS.of(unit)
+    money = NO_DECIMALS.get_denomination(unit)
     gain = f"zoe gains {format_amount(plan.profit, money)} in {when}"
     funds = (
         f"{format_amount(plan.capital, money)} of her own"
@@ -86,7 +86,7 @@ def format_theft(chain: AuditChain, plan: TheftPlan) -> Iterator[str]:
 def format_skimming(chain: AuditChain, skim: collecting.Skimming) -> tuple[str, ...]:
     """Return the steps that steal a waiting payment, their gain and its cause."""
     lines = (format_step(chain, move.step, move.result) for move in skim.moves)
-    gain = format_amount(skim.gain, NO_DECIMALS.of(chain.units[skim.at]))
+    gain = format_amount(skim.gain, NO_DECIMALS.get_denomination(chain.units[skim.at]))
     gains = f"zoe gains {gain} in one block"
     return *lines, gains, collecting.CAUSE
 
@@ -149,7 +149,9 @@ def summarize_step(chain: AuditChain, step: StepInput, result: StepResult) -> st
 
 def _format_amount(number: int, unit: str) -> str:
     is_singular = number == 1 and unit in _COUNTABLE_UNITS
-    return format_amount(number, NO_DECIMALS.of(unit.removesuffix("s") if is_singular else unit))
+    return format_amount(
+        number, NO_DECIMALS.get_denomination(unit.removesuffix("s") if is_singular else unit)
+    )
 
 
 def _may_read_height(chain: AuditChain) -> bool:

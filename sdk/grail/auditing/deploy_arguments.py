@@ -58,7 +58,7 @@ class DeployArguments:
 
 
 def _convert_argument(chain: AuditChain, name: str, value: object) -> dict[str, Value]:
-    types: dict[str, Any] = {**chain.types[0], **chain.types_of(DEPLOY)}
+    types: dict[str, Any] = {**chain.types[0], **chain.get_parameter_types(DEPLOY)}
     lists = {n: field for n, field in get_list_fields(chain.app).items() if ... in field.start}
     maps = get_maps(chain.app)
     defaults = get_field_defaults(chain.app)
@@ -66,7 +66,7 @@ def _convert_argument(chain: AuditChain, name: str, value: object) -> dict[str, 
         *defaults,
         *(item for list_field in lists.values() for item in list_field.names),
         *(field for app_map in maps.values() for field in app_map.fields),
-    }.difference(chain.types_of(DEPLOY))
+    }.difference(chain.get_parameter_types(DEPLOY))
     names = [*(each for each in types if each not in hidden), *lists, *maps]
     if name not in names:
         raise InvalidInput(

@@ -13,8 +13,8 @@ from grail.contract.audit.steps import AuditState, StepInput
 
 def match_parameters(chain: AuditChain, action: str, earlier: str) -> dict[str, str]:
     """Pair the parameters of two actions: by name and type, and the rest by type, in order."""
-    types = chain.types_of(action)
-    earlier_types = {**chain.types_of(earlier)}
+    types = chain.get_parameter_types(action)
+    earlier_types = {**chain.get_parameter_types(earlier)}
     pairs = {name: name for name, type_ in types.items() if earlier_types.get(name) == type_}
     for name, type_ in types.items():
         free = (

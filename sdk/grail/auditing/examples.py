@@ -57,7 +57,10 @@ class _Converter:
                 f"{app.__name__} has no action {action!r:.60}",
                 hint=f"it has: {', '.join(get_actions(app))}. Pass deploy arguments with deploy=",
             )
-        types = {**self._chain.types_of(action), **self._chain.get_parameter_groups(action)}
+        types = {
+            **self._chain.get_parameter_types(action),
+            **self._chain.get_parameter_groups(action),
+        }
         values = {}
         for name, value in arguments.items():
             if name not in types:

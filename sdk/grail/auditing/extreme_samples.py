@@ -78,7 +78,9 @@ class ExtremeSampler:
         if not step.args:
             return step
         name = self._random.choice(list(step.args))
-        type_ = self._chain.types_of(step.action).get(name) or self._chain.types[0].get(name)
+        type_ = self._chain.get_parameter_types(step.action).get(name) or self._chain.types[0].get(
+            name
+        )
         return replace(step, args={**step.args, name: self._vary_value(type_, step.args[name])})
 
     def _vary_value(self, type_: Any, value: Any) -> Any:
@@ -133,7 +135,9 @@ class ExtremeSampler:
         """Return a state with another height, or with other values in some coins or maps."""
         chance = self._random.random()
         if chance < 0.1:
-            return state.at(min(state.height + self._choose_number(Number, 1), MAX_HEIGHT))
+            return state.copy_at_height(
+                min(state.height + self._choose_number(Number, 1), MAX_HEIGHT)
+            )
         if chance < 0.25 and state.others:
             field = self._random.choice(list(state.others))
             chain, other = state.others[field]

@@ -46,7 +46,7 @@ def flatten_arguments(chain: AuditChain, step: StepInput) -> dict[str, Value]:
             arguments[name] = value
             continue
         classes = get_leaf_classes(value.type, name)
-        for path, _, number in value.type.ABI.leaves(int(value), name):
+        for path, _, number in value.type.ABI.iter_leaves(int(value), name):
             if number is not None:
                 arguments[path] = chain.make_argument(classes[path], number)
     return arguments
@@ -57,7 +57,7 @@ def get_argument_type(chain: AuditChain, step: StepInput, path: str) -> Any:
     for name, value in step.args.items():
         if isinstance(value, NamedValue) and path in get_leaf_classes(value.type, name):
             return get_leaf_classes(value.type, name)[path]
-    return chain.types_of(step.action).get(path) or chain.types[0].get(path)
+    return chain.get_parameter_types(step.action).get(path) or chain.types[0].get(path)
 
 
 def get_amounts(chain: AuditChain, step: StepInput) -> dict[str, int]:
@@ -89,7 +89,9 @@ def replace_arguments(chain: AuditChain, step: StepInput, changes: Mapping[str, 
 def _replace_leaves(
     chain: AuditChain, name: str, value: NamedValue, changes: Mapping[str, Any]
 ) -> Any:
-    old_numbers = {leaf.path: leaf.number or 0 for leaf in value.type.ABI.leaves(int(value), name)}
+    old_numbers = {
+        leaf.path: leaf.number or 0 for leaf in value.type.ABI.iter_leaves(int(value), name)
+    }
 
     def get_leaf(path: str, class_: Any) -> int:
         if path not in changes:

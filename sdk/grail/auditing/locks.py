@@ -148,7 +148,7 @@ def _list_later_states(chain: AuditChain, state: AuditState) -> list[AuditState]
         if n < LAST_HEIGHT
     }
     heights = {*ends, *(state.height + blocks for blocks in WAITS)}
-    return [state.at(height) for height in sorted(heights) if height > state.height]
+    return [state.copy_at_height(height) for height in sorted(heights) if height > state.height]
 
 
 def _find_states_after_wait(generator: StepGenerator, state: AuditState) -> list[AuditState]:

@@ -48,7 +48,7 @@ class EntryChooser:
     def __init__(self, chain: AuditChain, action: str) -> None:
         self._chain = chain
         self._maps = [app_map.of for app_map in chain.plain.maps]
-        types = chain.types_of(action).items()
+        types = chain.get_parameter_types(action).items()
         self._parameters = flatten_types(
             {name: FIELD_CLASSES.get(t, t) for name, t in types if isinstance(t, type)}
         )

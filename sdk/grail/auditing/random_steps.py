@@ -145,7 +145,7 @@ class StepGenerator:
         self._defaults = get_field_defaults(chain.app)
         self._collects = chain.layout.code.uses("collect")
         self._may_own = self._collects or chain.layout.code.uses("call") or chain.layout.has_swaps
-        number = chain.layout.number
+        number = chain.layout.get_kind_number
 
         def own_coins(type_: object) -> Sequence[Any]:
             return [
@@ -500,7 +500,7 @@ class StepGenerator:
         ):
             chain, other = state.others[field]
             generator = self._get_generator(chain)
-            [ref] = generator._choose_coins([chain.layout.number(kinds[0])], other, [])  # noqa: SLF001
+            [ref] = generator._choose_coins([chain.layout.get_kind_number(kinds[0])], other, [])  # noqa: SLF001
             return OtherCoinRef(field, ref)
         if isinstance(type_, type) and issubclass(type_, AppId):
             token = self.random.choice(self.chain.tokens[-len(OTHER_TOKENS) :])

@@ -39,7 +39,7 @@ def generate_redemptions(
 ) -> Iterator[tuple[StepInput, str]]:
     """Yield each call that may redeem shares, with the parameter for their number."""
     for action in get_actions(chain.app):
-        types = chain.types_of(action)
+        types = chain.get_parameter_types(action)
         numbers = [name for name, type_ in types.items() if type_ in NUMBER_TYPES]
         # The other parameters are usually minimum amounts and a receiver.
         arguments: dict[str, Value] = dict.fromkeys(numbers, 0)

@@ -393,11 +393,11 @@ def _check_thefts_without_rule(search: Search, rule: Rule, seed: int) -> Finding
     for codes in rule.without:
         chain = create_mutant_chain(search.chain, codes)
         if plan := _find_theft_plan(search, chain, seed):
-            gain = format_amount(plan.profit, NO_DECIMALS.of(chain.units[plan.money]))
+            gain = format_amount(plan.profit, NO_DECIMALS.get_denomination(chain.units[plan.money]))
             gains = f"zoe gains {gain}"
             return Finding(rule, gains, thief.INVARIANT_TEXT, tuple(format_theft(chain, plan)))
         if skim := collecting.find_skimming(chain, seed, _list_nodes(search)):
-            gain = format_amount(skim.gain, NO_DECIMALS.of(chain.units[skim.at]))
+            gain = format_amount(skim.gain, NO_DECIMALS.get_denomination(chain.units[skim.at]))
             gains = f"zoe gains {gain}"
             return Finding(rule, gains, collecting.INVARIANT_TEXT, format_skimming(chain, skim))
     return Finding(rule, NOTHING)

@@ -266,7 +266,7 @@ class TheftScript:
         return f"{_format_variable(path)}.{action}({arguments})"
 
     def _format_argument(self, chain: AuditChain, step: StepInput, name: str) -> str:
-        type_ = chain.types_of(step.action).get(name) or chain.types[0].get(name)
+        type_ = chain.get_parameter_types(step.action).get(name) or chain.types[0].get(name)
         value: Any = step.args[name]
         if isinstance(type_, ListType):
             value = type_.build_list(map(type_.split_item, value), _restore_flag)

@@ -70,7 +70,10 @@ class InvariantChecker:
         failure = find_between(state, result.state)
         if failure is None or not step.late:
             return failure
-        was, now = (snapshot.at(snapshot.height - step.late) for snapshot in (state, result.state))
+        was, now = (
+            snapshot.copy_at_height(snapshot.height - step.late)
+            for snapshot in (state, result.state)
+        )
         return find_between(was, now)
 
     def _is_exempt(self, failure: Invariant, flagged: FlaggedStep) -> bool:

@@ -84,7 +84,7 @@ class Holds(Gets):
     def __call__(self, token: object) -> int:
         """Return the units of a token, or the sats. Raises `InvalidInput` for an unknown name."""
         if token not in self and self._labels is not None and self._resolve_key(token) != "sats":
-            self._labels.token(cast(Any, token))
+            self._labels.resolve_token(cast(Any, token))
         return int(self.get(token, 0))
 
 
@@ -181,7 +181,10 @@ class CoinView(EnumHolder, Renderable):
             names.sort(key=lambda name: name in INTERNAL_FIELDS)
         rows: list[Sequence[Cell]] = [(name, format_field_value(fields[name])) for name in names]
         tokens = get_display_denominations(self.holds)
-        holdings = [format_amount(units, tokens.of(token)) for token, units in self.holds.items()]
+        holdings = [
+            format_amount(units, tokens.get_denomination(token))
+            for token, units in self.holds.items()
+        ]
         return rows + [("holds", holding) for holding in holdings or ["nothing"]]
 
 
@@ -198,7 +201,7 @@ def get_displayed_fields(coin: CoinView) -> Mapping[str, Any]:
     if not isinstance(handle, CoinHandle) or handle.kind or handle.contract is None:
         return _get_formatter(coin).format_fields(coin.what, coin.fields)
     fields = _get_formatter(coin).format_fields(DEPLOY, coin.fields)
-    decimals = get_denominations(coin.holds).of(str(handle.contract.token)).decimals
+    decimals = get_denominations(coin.holds).get_denomination(str(handle.contract.token)).decimals
     if shares := coin.fields.get("shares"):
         token = Denomination(coin.what, decimals)
         fields["shares"] = FormattedAmount(shares, token) if decimals else shares
@@ -328,7 +331,7 @@ class CoinViews:
         """The formatter of the app's amounts in its present state."""
         return self._app.make_formatter(self._app.pool_fields)
 
-    def of(self, coin: Coin, formatter: AmountFormatter | None = None) -> CoinView:
+    def decode_coin(self, coin: Coin, formatter: AmountFormatter | None = None) -> CoinView:
         """The view of a coin on the chain."""
         units = {app: n for app, n in coin.charms.items() if app.tag == TOKEN}
         return self._build_view(
@@ -344,13 +347,13 @@ class CoinViews:
         main_fields = self._evaluate_main_fields(outcome)
         formatter = self._make_formatter_after(outcome)
         return [
-            self.of(
+            self.decode_coin(
                 Coin(
                     NO_COIN,
-                    TxOut(outcome.value(coin.sats), b""),
+                    TxOut(outcome.evaluate_terms(coin.sats), b""),
                     {
                         app.contract.nft: app.state(outcome, coin.kind, coin.fields),
-                        **app.units(outcome, coin.units, main_fields),
+                        **app.evaluate_units(outcome, coin.units, main_fields),
                     },
                 ),
                 formatter,
@@ -384,7 +387,9 @@ class CoinViews:
         )
         coin_fields: Iterable[int] = ()
         if isinstance(of, Outcome):
-            coin_fields = (of.value(terms) for coin in of.way.coins for terms in coin.fields)
+            coin_fields = (
+                of.evaluate_terms(terms) for coin in of.way.coins for terms in coin.fields
+            )
             formatter = self._make_formatter_after(of)
         else:
             formatter = self.make_formatter(state)
@@ -406,7 +411,7 @@ class CoinViews:
         stored = number.to_bytes(32) if column.type == "id" else number
         return self._decode_field(column.abi, stored)
 
-    def escrow(self, escrow: OpenEscrow) -> CoinView:
+    def decode_escrow(self, escrow: OpenEscrow) -> CoinView:
         """The view of an escrow that waits for the app."""
         escrow_class = self._app.description.escrow
         assert escrow_class is not None
@@ -447,7 +452,7 @@ class CoinViews:
         if type_ is not None:
             return type_
         # The description has no types for what a method reads from other apps.
-        return U64 if self._session.ledger.owner_script(value) is None else OWNER
+        return U64 if self._session.ledger.find_owner_script(value) is None else OWNER
 
     def gets(self, planned: Planned) -> Gets:
         """What the sender of an action receives, by token; negative for what the sender pays."""
@@ -469,12 +474,12 @@ class CoinViews:
         main_fields = self._evaluate_main_fields(outcome)
         owners = [script_fe(escrow.terms.owner_script) for escrow in answered]
         outputs: list[tuple[int, PaymentOut | Payout]] = [*zip(owners, path.payouts, strict=False)]
-        outputs += [(outcome.value(payment.to), payment) for payment in path.payments]
+        outputs += [(outcome.evaluate_terms(payment.to), payment) for payment in path.payments]
         by_owner: dict[str, Gets] = {}
         for owner, output in (pair for pair in outputs if pair[0] != sender_id):
             gets = by_owner.setdefault(self.owner(owner), self._make_gets({}))
-            token_units = self._app.units(outcome, output.units, main_fields)
-            sats = outcome.value(output.sats)
+            token_units = self._app.evaluate_units(outcome, output.units, main_fields)
+            sats = outcome.evaluate_terms(output.sats)
             # without tokens, no sats are set aside to carry them, so all sats count
             for token, units in (
                 self._label_holdings(token_units, sats) if token_units else {"sats": sats}
@@ -485,7 +490,7 @@ class CoinViews:
     @staticmethod
     def _evaluate_main_fields(outcome: Outcome) -> list[int]:
         """The main UTXO's fields after an action. They determine which tokens the app uses."""
-        return [outcome.value(terms) for terms in outcome.way.main_utxo_after.fields]
+        return [outcome.evaluate_terms(terms) for terms in outcome.way.main_utxo_after.fields]
 
     def _build_view(
         self, state: Sequence[Any], units: Mapping[App, int], coin: Coin, formatter: AmountFormatter
@@ -493,7 +498,7 @@ class CoinViews:
         app = self._app
         kind = state[0]
         coin_class = app.description.coins[kind]
-        fields = coin_class.shown(
+        fields = coin_class.format_fields(
             join_field_pieces(coin_class.means, state[1:]), self._decode_field
         )
         serial = int(fields.get("serial", 0))
@@ -529,7 +534,7 @@ class CoinViews:
             name, script = self._wallet_owners.get(number) or self._app_owners.get(
                 number, ("", None)
             )
-            script = script or self._session.ledger.owner_script(number)
+            script = script or self._session.ledger.find_owner_script(number)
             address = ""
             if script is not None:
                 with suppress(InvalidInput):  # a prover may name any output, such as an OP_RETURN
@@ -559,12 +564,12 @@ class CoinViews:
         app_owners = dict[int, tuple[str, bytes | None]]()
         receiving_vks = {vk for vk, bundle in ledger.bundles.items() if bundle.receives}
         for contract in (
-            (candidate for candidate in ledger.contracts() if candidate.vk in receiving_vks)
+            (candidate for candidate in ledger.list_contracts() if candidate.vk in receiving_vks)
             if receiving_vks
             else ()
         ):
             if "/" not in (name := self._app.shown(contract.token)):
-                script = self._app.context.guard(contract).script_pubkey
+                script = self._app.context.get_guarded_address(contract).script_pubkey
                 is_taken = any(name == wallet for wallet, _ in self._wallet_owners.values())
                 app_owners[script_fe(script)] = f"app {name}" if is_taken else name, script
         return app_owners
@@ -610,14 +615,18 @@ def merge_with_app_fields(
 def format_units_line(held: Gets, tokens: Denominations | None = None) -> str:
     """Format amounts of tokens as one line."""
     tokens = tokens or get_denominations(held)
-    return ", ".join(format_amount(units, tokens.of(token)) for token, units in held.items())
+    return ", ".join(
+        format_amount(units, tokens.get_denomination(token)) for token, units in held.items()
+    )
 
 
 def format_flows(gets: Gets, sign: Literal[-1, 1], tokens: Denominations | None = None) -> str:
     """Format what a sender pays (-1), or receives (1), as one line."""
     tokens = tokens or get_display_denominations(gets)
     return ", ".join(
-        format_amount(abs(n), tokens.of(token)) for token, n in gets.items() if n * sign > 0
+        format_amount(abs(n), tokens.get_denomination(token))
+        for token, n in gets.items()
+        if n * sign > 0
     )
 
 
@@ -635,7 +644,7 @@ def make_flow_rows(gets: Gets) -> list[Sequence[Cell]]:
     """What a sender receives and pays, with a row for each token."""
     tokens = get_display_denominations(gets)
     return [
-        ("gets" if n > 0 else "pays", format_amount(abs(n), tokens.of(token)))
+        ("gets" if n > 0 else "pays", format_amount(abs(n), tokens.get_denomination(token)))
         for token, n in gets.items()
     ]
 
@@ -660,16 +669,20 @@ def iter_changed_items(name: str, old: Any, new: Any) -> Iterator[tuple[str, Any
 
 def list_held_tokens(coins: Iterable[CoinView]) -> list[Denomination]:
     """Return the tokens that any of these coins holds."""
-    tokens = (get_denominations(coin.holds).of(name) for coin in coins for name in coin.holds)
+    tokens = (
+        get_denominations(coin.holds).get_denomination(name)
+        for coin in coins
+        for name in coin.holds
+    )
     return list(dict.fromkeys(tokens))
 
 
 def list_displayed_tokens(coins: Iterable[CoinView]) -> list[Denomination]:
-    """As `list_held_tokens`, for a display: see `Denominations.for_display`."""
+    """As `list_held_tokens`, for a display: see `Denominations.select_for_display`."""
     tokens = list_held_tokens(coins)
     decimals = {token.name: token.decimals for token in tokens if token.decimals}
-    displayed = Denominations(decimals).for_display(decimals)
-    return [displayed.of(token.name) for token in tokens]
+    displayed = Denominations(decimals).select_for_display(decimals)
+    return [displayed.get_denomination(token.name) for token in tokens]
 
 
 def diff_main_utxo(before: CoinView | None, after: CoinView) -> dict[str, tuple[str, str]]:

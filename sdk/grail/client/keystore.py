@@ -244,7 +244,7 @@ class AsyncKeystore:
         """A client for the operators of the current roster. Errors show the operators' names."""
         session = self._session
         scope = self._session.scope()
-        operators = Operators(scope, session.ranked(scope.keys), session.limits)
+        operators = Operators(scope, session.open_transport(scope.keys), session.limits)
         try:
             yield operators
         except QuorumNotReached as exc:
@@ -276,7 +276,9 @@ class _NameIndex:
             ids = {} if raw is None else json.loads(raw)
             return {str(name): str(XOnlyKey.from_hex(id_)) for name, id_ in ids.items()}
         except (ValueError, AttributeError, TypeError, RecursionError) as exc:
-            raise DecodeError(f"{self._store.shown(FILE)}: not a list of names and ids") from exc
+            raise DecodeError(
+                f"{self._store.format_path(FILE)}: not a list of names and ids"
+            ) from exc
 
     def find(self, name: str) -> XOnlyKey | None:
         """The id of the entry with this name or id; None for a name that is not known here."""
@@ -289,7 +291,7 @@ class _NameIndex:
         return None if entry_id is None else XOnlyKey.from_hex(entry_id)
 
     def add(self, name: str, id_: str) -> None:
-        with self._store.locked():
+        with self._store.hold_lock():
             ids = {**self._read_ids(), name: id_}
             self._store.write(FILE, json.dumps(ids, indent=1).encode(), lasting=True)
 

@@ -96,7 +96,9 @@ def _note_money_elsewhere(wallet: Wallet) -> None:
         print_note(f"{wallet.name} may have more in deposits or apps: {exc}")
         return
     for money in found:
-        place = "" if money.app is None else f" in {wallet.inner.labels.show(money.app.token)}"
+        place = (
+            "" if money.app is None else f" in {wallet.inner.labels.format_token(money.app.token)}"
+        )
         print_note(f"not included: {wallet.name} has {money.text}{place}")
 
 
@@ -116,7 +118,7 @@ def _serialize_coin(net: Connection, coin: Coin) -> dict[str, Any]:
         "sats": coin.sats,
         "tokens": tokens,
         "height": coin.height,
-        "confirmations": net.session.ledger.confirmations(coin.outpoint.txid),
+        "confirmations": net.session.ledger.count_confirmations(coin.outpoint.txid),
         **net.labels.denominations.select(tokens).as_dict(),
     }
 

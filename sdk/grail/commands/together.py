@@ -64,7 +64,7 @@ def _resolve_step_reference(
     if reference is None or not takes_reference(method, parameter):
         return value
     gets = get_referenced_step(reference, previews).gets
-    token = get_denominations(gets).of(reference["token"])
+    token = get_denominations(gets).get_denomination(reference["token"])
     if token.decimals and reference["plus"]:
         report_bare_numbers([f"{value} adds units: {format_amount(int(reference['plus']), token)}"])
     return resolve_reference(reference, previews)

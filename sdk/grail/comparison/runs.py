@@ -101,7 +101,7 @@ class Comparisons(Table):
             }
             for name in self.measured
         }
-        scale = PriceScale.from_pair(*self.denominations.of_pair(*self.tokens))
+        scale = PriceScale.from_pair(*self.denominations.get_pair(*self.tokens))
         return plots.draw_bands(figure, bands, self.steps, scale)
 
     def _title(self) -> str:

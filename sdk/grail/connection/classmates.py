@@ -102,7 +102,7 @@ class Classmates:
                 )
         for name, token in tokens:
             origin = origins.get(token.identity)
-            if origin and (parent := session.ledger.ever_seen(origin.txid)):
+            if origin and (parent := session.ledger.get_seen_tx(origin.txid)):
                 proof = {
                     "vout": origin.vout,
                     **_encode_base64_values({"parent": parent.serialize()}),

@@ -245,7 +245,7 @@ async def open_chain_only_session(
     file = _make_network_file(charter, Path("unsaved"), node_url, cookie)
     session = Session(file, charter.policy, Node(node_url, cookie), apps, store=store)
     try:
-        await session.ledger.follow()
+        await session.ledger.follow_node()
     except BaseException:
         await session.close()
         raise
@@ -266,7 +266,7 @@ def get_active_roster(session: Session) -> Roster:
     network = session.network
     if (epoch := ledger.record.deciding(ledger.height + 1)) is not None:
         return epoch.roster
-    deploy = ledger.spender(network.grail_outpoint)
+    deploy = ledger.get_spender(network.grail_outpoint)
     if deploy is None:
         raise FoundingInvalid(
             "DeployMissing",
@@ -275,7 +275,7 @@ def get_active_roster(session: Session) -> Roster:
             expected=f"a transaction that spends {network.grail_outpoint}",
             hint="connect your node to the operators' chain (-addnode), or wait for the deploy",
         )
-    height = ledger.confirmed_at(deploy)
+    height = ledger.get_confirmation_height(deploy)
     if height is not None and not ledger.record.epochs:
         raise FoundingInvalid(
             "CharterDiffers",

@@ -49,7 +49,7 @@ def _render_status(session: Session, answers: Mapping[str, bool]) -> Html:
     else:
         operators = card.figure("Operators", str(len(roster.keys)), f"not checked, {required}")
     block = card.figure("Block", f"{session.ledger.height:,}")
-    vault = network_card.render_vault_figure(sum(coin.sats for coin in session.vault()))
+    vault = network_card.render_vault_figure(sum(coin.sats for coin in session.list_vault_coins()))
     return join(card.figures(block, operators, vault), _render_outage(answers, roster.quorum))
 
 
@@ -71,11 +71,11 @@ def _render_outage(answers: Mapping[str, bool], quorum: int) -> Html:
 def _render_contracts(session: Session) -> Html:
     tokens = []
     apps: dict[str, Contract] = {}
-    for contract in session.ledger.contracts():
+    for contract in session.ledger.list_contracts():
         if contract == session.zkbtc or contract.vk == session.apps.token.vk:
             tokens.append(contract.token)
         else:
-            name = session.labels.show(contract.token)
+            name = session.labels.format_token(contract.token)
             apps[str(contract) if "/" in name else name] = contract
 
     def read_docstring(name: str) -> str:
@@ -96,9 +96,11 @@ def _render_wallets(session: Session) -> Html:
     scripts_by_name = {name: script for script, name in names.items()}
 
     def read_balance(name: str) -> dict[str, int]:
-        coins = session.held(scripts_by_name[name])
+        coins = session.list_held_coins(scripts_by_name[name])
         balance = Balance.of(coin for coin in coins if coin.mature_at <= session.ledger.height + 1)
-        tokens = {session.labels.show(token): units for token, units in balance.tokens.items()}
+        tokens = {
+            session.labels.format_token(token): units for token, units in balance.tokens.items()
+        }
         return {**tokens, "sats": balance.sats}
 
     return network_card.render_wallets(session.labels, sorted(scripts_by_name), read_balance)

@@ -39,15 +39,18 @@ async def read_owner_balance(session: Session, script: bytes, owner: str) -> Hol
     ledger = session.ledger
     ledger.watch_scripts([script])
     await session.refresh()
-    coins = ledger.coins(script)
+    coins = ledger.list_coins(script)
     next_height = ledger.height + 1
     immature = [coin for coin in coins if coin.mature_at > next_height]
     balance = Balance.of(coin for coin in coins if coin.mature_at <= next_height)
-    unchecked = ledger.unchecked(script)
+    unchecked = ledger.count_unchecked_units(script)
     return Holdings(
         str(label_owner(owner)),
         balance,
-        {app: session.labels.show(app) for app in (*balance.tokens, *balance.nfts, *unchecked)},
+        {
+            app: session.labels.format_token(app)
+            for app in (*balance.tokens, *balance.nfts, *unchecked)
+        },
         unchecked,
         names=session.labels,
         immature=sum(coin.sats for coin in immature),

@@ -31,7 +31,7 @@ async def fetch_teacher_apps(session: Session) -> TeacherApps:
         except GrailError as exc:
             return TeacherApps(session.teacher_apps.declarations, problems={"": str(exc)})
         if apps.prices and apps.height != session.ledger.height:
-            await session.ledger.follow()
+            await session.ledger.follow_node()
         if not apps.prices or apps.height == session.ledger.height:
             break
     return apps

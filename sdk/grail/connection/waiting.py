@@ -41,7 +41,7 @@ async def wait_for_confirmations(
     reported_depth = 0
     with open_progress_bar("confirmations", confirmations, shown=show_progress and is_slow) as step:
         while True:
-            status = await session.fate(txid)
+            status = await session.fetch_tx_status(txid)
             status.check()
             if status.depth >= confirmations:
                 return status.depth

@@ -120,7 +120,7 @@ def draw_transfers(
     An arrow's width is proportional to its amount, and each token has its own scale. `get_url`
     returns the URL that a party's name links to.
     """
-    denominations = denominations.for_display(transfer.token for transfer in transfers)
+    denominations = denominations.select_for_display(transfer.token for transfer in transfers)
     major = [transfer for transfer in transfers if not transfer.minor]
     visible = [
         *major[:MAX_TRANSFERS],
@@ -147,7 +147,7 @@ def draw_transfers(
         text = (
             format_amount(transfer.units)
             if transfer.token == SATS
-            else format_amount(transfer.units, denominations.of(transfer.token))
+            else format_amount(transfer.units, denominations.get_denomination(transfer.token))
         )
         note = [" ", tag("span", transfer.note)] if transfer.note else []
         direction, sign = ("there", "→") if transfer.giver == left_party else ("back", "←")

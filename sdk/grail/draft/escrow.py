@@ -109,7 +109,7 @@ class Terms:
         return script.op_return(TERMS_PREFIX, codec.encode(fields))
 
     @classmethod
-    def told(cls, op_return: bytes) -> Terms | None:
+    def from_op_return(cls, op_return: bytes) -> Terms | None:
         """Read the terms from a script of `note`. Returns None for any other script."""
         if not op_return.startswith(script.op_return(TERMS_PREFIX)):
             return None
@@ -208,9 +208,11 @@ def iter_open_escrows(
     if among is None:
         coins = {coin.outpoint: coin for token in tokens for coin in ledger.holders(token)}
     else:
-        coins = {coin.outpoint: coin for coin in map(ledger.coin, among) if coin and coin.charms}
+        coins = {
+            coin.outpoint: coin for coin in map(ledger.get_coin, among) if coin and coin.charms
+        }
     for outpoint, coin in sorted(coins.items()):
-        tx = ledger.ever_seen(outpoint.txid)
+        tx = ledger.get_seen_tx(outpoint.txid)
         terms = None if tx is None else _read_published_terms(tx, outpoint.vout)
         if terms is None or len(terms.numbers) != term_count or not coin.charms.keys() <= tokens:
             continue
@@ -229,10 +231,10 @@ def iter_owned_escrows(
     context: Context, ledger: Ledger, owner_script: bytes
 ) -> Iterator[tuple[Contract, Coin]]:
     """Yield an owner's open escrows with tokens, each with the app that it waits for."""
-    contracts = ledger.contracts()
+    contracts = ledger.list_contracts()
     coins = {coin.outpoint: coin for each in contracts for coin in ledger.holders(each.token)}
     for outpoint, coin in coins.items():
-        tx = ledger.ever_seen(outpoint.txid)
+        tx = ledger.get_seen_tx(outpoint.txid)
         terms = None if tx is None else _read_published_terms(tx, outpoint.vout)
         if terms is None or terms.owner_script != owner_script:
             continue
@@ -243,7 +245,7 @@ def iter_owned_escrows(
 
 
 def _read_published_terms(tx: Tx, vout: int) -> Terms | None:
-    return Terms.told(tx.outputs[vout + 1].script) if vout + 1 < len(tx.outputs) else None
+    return Terms.from_op_return(tx.outputs[vout + 1].script) if vout + 1 < len(tx.outputs) else None
 
 
 def draft_take_back(

@@ -114,8 +114,8 @@ def resolve_callee(app: Any, request: Invoke | Child, outcome: Outcome) -> Calle
     arguments = other_apps.evaluate_arguments(outcome, request)
     if isinstance(request, Child):
         child = _open_child(app, request).within(position)
-        return Callee(child, child.description.method(DEPLOY), arguments)
-    token_number = outcome.value(request.app)
+        return Callee(child, child.description.get_method(DEPLOY), arguments)
+    token_number = outcome.evaluate_terms(request.app)
     if any(token_number == contract.token.fe for contract in position.callers):
         _reject_call(
             app, outcome, request, rules.REENTRY.format(app.shown(app.tokens[token_number]))
@@ -128,7 +128,7 @@ def resolve_callee(app: Any, request: Invoke | Child, outcome: Outcome) -> Calle
         _reject_call(app, outcome, request, rules.NO_ACTION.format(name, request.signature))
     salt = transit.salt_for(callee.contract)
     private = dict(zip(method.parameters, arguments.values(), strict=True)) | {SALT: salt}
-    elements = (outcome.value(terms) for _, terms in request.arguments)
+    elements = (outcome.evaluate_terms(terms) for _, terms in request.arguments)
     hash_prefix = hash_signature(request.signature), salt, *elements
     return Callee(callee.within(replace(position, is_invoked=True)), method, private, hash_prefix)
 
@@ -145,7 +145,7 @@ def _open_child(app: Any, request: Child) -> Any:
 
 def _reject_call(app: Any, outcome: Outcome, request: Invoke, message: str) -> NoReturn:
     path = outcome.way
-    claim = path.claim_at(request.first)
+    claim = path.find_claim(request.first)
     error = make_unsatisfied_error(escaped(message), claim.file, claim.line, {})
     error.ending = path.action.partition(".")[0], path.answers, claim.first
     raise path.add_call_stack(error, request.first, partial(reword_adapter_rule, app))
@@ -176,7 +176,9 @@ def compute_call_hash_args(hash_prefix: Sequence[int], outcome: Outcome) -> tupl
     if not outcome.way.links.offers:
         return ()
     call_hash = (
-        poseidon([*hash_prefix, *map(outcome.value, outcome.way.results)]) if hash_prefix else 0
+        poseidon([*hash_prefix, *map(outcome.evaluate_terms, outcome.way.results)])
+        if hash_prefix
+        else 0
     )
     return tuple(call_hash >> 64 * index & (1 << 64) - 1 for index in range(EXTERNAL_ARGS))
 
@@ -251,7 +253,7 @@ class DraftAppResolver:
         except Unsatisfied as exc:
             if exc.stated[:1] == (swaps.OTHER_TOKENS,):
                 exc.hint = swaps.OTHER_TOKENS_HINT
-            claim = path.claim_at(request.first)
+            claim = path.find_claim(request.first)
             location = (
                 f"at {format_location(claim.file, claim.line)}"
                 if claim.file
@@ -260,7 +262,7 @@ class DraftAppResolver:
             exc.args = (f"{exc.args[0]}; called {escaped(location)}", *exc.args[1:])
             reword = partial(reword_adapter_rule, app)
             raise path.add_call_stack(exc, request.first, reword) from None
-        tokens = [*map(outcome.value, request.tokens)]
+        tokens = [*map(outcome.evaluate_terms, request.tokens)]
         gets = {
             None if token is None else token.fe: units for token, units in released.items() if units
         }
@@ -270,7 +272,7 @@ class DraftAppResolver:
                 _reject_call(
                     app, outcome, request, rules.UNBOUNDED.format(request.what, token_name)
                 )
-        results = [*map(callee_outcome.value, callee_outcome.way.results)]
+        results = [*map(callee_outcome.evaluate_terms, callee_outcome.way.results)]
         if len(callee.hashed) + len(results) > 16:
             raise other_apps.make_contradiction_error(callee.app.description.name)
         self.met.apps[callee.app.contract.token.fe] = lambda _: InterfaceReply(results, gets)

@@ -67,7 +67,7 @@ def evaluate_arguments(outcome: Outcome, use: Use | Request) -> dict[str, int]:
     values: dict[str, int] = {}
     for name, terms in use.arguments:  # the high half of a `Bytes32` comes before the low one
         parameter = halves.strip_piece_suffix(name)
-        values[parameter] = (values.get(parameter, 0) << 128) + outcome.value(terms)
+        values[parameter] = (values.get(parameter, 0) << 128) + outcome.evaluate_terms(terms)
     return values
 
 

@@ -118,7 +118,7 @@ class _StagedDraft(Draft):
 
     def _book_flows(self, draft: Draft, minted: dict[App, int]) -> None:
         self._minted.update(minted)
-        for token, units in draft.surplus(minted).items():
+        for token, units in draft.compute_surplus(minted).items():
             self._balance[token] += units
         self._balance[None] += sum(spend.coin.sats for spend in draft.spends)
         self._balance[None] -= sum(payment.sats for payment in draft.payments)

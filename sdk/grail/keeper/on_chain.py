@@ -92,10 +92,13 @@ class ChainFeed:
         calls = []
         for version in iter_main_versions(self._app):
             call_id = _make_call_id(version)
-            block = self._ledger.confirmed_at(version.txid)
+            block = self._ledger.get_confirmation_height(version.txid)
             if call_id == call or (not call and block is not None and block <= height):
                 break
-            if block is not None and self._ledger.confirmations(version.txid) >= confirmations:
+            if (
+                block is not None
+                and self._ledger.count_confirmations(version.txid) >= confirmations
+            ):
                 calls.append((call_id, block))
         return calls[::-1]
 
@@ -103,18 +106,20 @@ class ChainFeed:
     def find_newest_call(self) -> str:
         """See `Feed.find_newest_call`."""
         versions = iter_main_versions(self._app)
-        confirmed = (version for version in versions if self._ledger.confirmations(version.txid))
+        confirmed = (
+            version for version in versions if self._ledger.count_confirmations(version.txid)
+        )
         return next(map(_make_call_id, confirmed), "")
 
     def get_confirmations(self, call: str) -> int | None:
         """See `Feed.get_confirmations`."""
         txid = _read_txid(call)
-        return self._ledger.confirmations(txid) if self._ledger.is_live(txid) else None
+        return self._ledger.count_confirmations(txid) if self._ledger.is_live(txid) else None
 
     @_run_in_event_loop
     def load_action(self, call: str) -> AppEvent | None:
         """See `Feed.load_action`."""
-        tx = self._ledger.ever_seen(_read_txid(call))
+        tx = self._ledger.get_seen_tx(_read_txid(call))
         versions = [] if tx is None else list_main_versions(self._ledger, tx, self._app.contract)
         matches = (version for version in versions if _make_call_id(version) == call)
         return next(iter_actions_at(self._app, matches), None)
@@ -136,7 +141,7 @@ class OnChain:
         # A wallet may have several names, so its script names the file.
         name = f"{WALLETS}/{sha256(wallet.script).hexdigest()[:32]}.keeper"
         store = wallet.session.store
-        self._path = store.shown(name)
+        self._path = store.format_path(name)
         write = partial(store.write, name, lasting=True)
         self.progress = ProgressFile(self._path, partial(store.read, name), write)
 
@@ -191,7 +196,7 @@ class OnChain:
         names = [] if journal is None else [shape.name for shape in journal.events]
         if event not in names:
             raise make_unknown_event_error(app.name, event, names)
-        return ChainFeed(app.inner.for_wallet(self._wallet), self.portal)
+        return ChainFeed(app.inner.bind_to_wallet(self._wallet), self.portal)
 
     @contextmanager
     def track_transactions(
@@ -249,7 +254,7 @@ class OnChain:
                     wallet = AsyncWallet(session, account, shown=False)
                     await finish_parts(wallet, progress.record, patience=0)
             return
-        status = outbox.status(job, session.ledger)
+        status = outbox.get_status(job, session.ledger)
         if status.dead:
             outbox.acknowledge(txid)
         if status.displaced:  # it reserves no coin, so the loser of a race pays no fee
@@ -262,7 +267,7 @@ class OnChain:
             if is_outage(exc):
                 raise
             await session.refresh()
-            status = outbox.status(job, session.ledger)
+            status = outbox.get_status(job, session.ledger)
             if status.displaced or status.sent:
                 return
             is_outdated = isinstance(exc, Refused) and exc.rule in OUTDATED
@@ -280,7 +285,7 @@ class OnChain:
         job = outbox.get_by_key(bytes.fromhex(script), make_keyed_intent(once, b""))
         if job is None:
             return "dead"
-        status = outbox.status(job, self._session.ledger)
+        status = outbox.get_status(job, self._session.ledger)
         if status.sent:
             return "final" if status.final and status.depth >= confirmations else "waiting"
         return "dead" if status.dead else "displaced"

@@ -74,12 +74,12 @@ def find_best_trade(
     # A curve that fits no line may have a second peak, as where large trades pay a lower fee.
     if probe is not None and (is_nearly_linear or is_guess_close):
         if not is_nearly_linear:
-            quotes += (market.tried(side, _clamp_amount(n * guess)) for n in (1, 2))
+            quotes += (market.try_sell(side, _clamp_amount(n * guess)) for n in (1, 2))
         if best_fill := interpolate_best_trade(market, side, unit_value, quotes):
             return minimize_payment(market, side, best_fill)
 
     def compute_sell_profit(units: int) -> float | None:
-        return compute_profit(market.tried(side, units))
+        return compute_profit(market.try_sell(side, units))
 
     factor = 1.05 if is_nearly_linear else 3.0
     amount, initial_amount = find_best_amount(compute_sell_profit, amount, factor), amount
@@ -89,7 +89,7 @@ def find_best_trade(
         amount = find_best_amount(compute_sell_profit, larger_amount)
     if (compute_sell_profit(amount) or 0) >= min_precise_profit:
         amount = _climb_to_kink(compute_sell_profit, amount)
-    best_fill = market.tried(side, amount)
+    best_fill = market.try_sell(side, amount)
     # Rounding makes the profit a saw. Its teeth matter only in reserves too small for a probe.
     if probe is None and unit_value > 2 and (compute_profit(best_fill) or 0) < 100 * unit_value:
 
@@ -151,7 +151,7 @@ def _estimate_constant_product_trade(
     """
     probe_cost = probe.paid / (probe.taken + 0.5)
     for _ in range(3):
-        large_fill = market.tried(side, _clamp_amount(2 * guess))
+        large_fill = market.try_sell(side, _clamp_amount(2 * guess))
         if (
             large_fill is None
             or large_fill.paid != large_fill.offered
@@ -166,7 +166,7 @@ def _estimate_constant_product_trade(
             return None
         guess = (math.sqrt(intercept * unit_value) - intercept) / slope
         if 1.25 * guess <= large_fill.paid <= 8 * guess:
-            fill = market.tried(side, _clamp_amount(guess))
+            fill = market.try_sell(side, _clamp_amount(guess))
             if fill is None or fill.paid != fill.offered:
                 return None
             deviation = abs(fill.paid / (intercept + slope * fill.paid) - fill.taken - 0.5)

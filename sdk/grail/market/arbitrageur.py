@@ -139,7 +139,7 @@ class Arbitrageur:
 
     def _confirm_curve(self, side: int, units: float) -> Fill | None:
         """Run a trade, and return it if the curve has predicted it. Otherwise forget the curve."""
-        fill = self.venue.market.tried(side, int(units))
+        fill = self.venue.market.try_sell(side, int(units))
         if self._curve is not None and self._curve.predicts(side, fill):
             self._is_curve_confirmed = True
             return fill
@@ -205,7 +205,7 @@ class Arbitrageur:
         self._cached_market = None
         for side in (0, 1):
             if (rate := self.get_rate(side)).probe is not None:
-                exact_rate = self.venue.market.rate(side)
+                exact_rate = self.venue.market.compute_rate(side)
                 self._probes_work &= abs(exact_rate / rate.units - 1) <= 10 * rate.error
         self._cached_market = None
 
@@ -249,7 +249,7 @@ class Arbitrageur:
     def _measure_rate(self, side: int) -> MarginalRate:
         venue = self.venue
         units, coarse_size = self._choose_probe_size(side)
-        probe = venue.market.tried(side, units)
+        probe = venue.market.try_sell(side, units)
         if probe is None or (probe.taken < COARSE_UNITS and 2 * probe.paid <= units):
             if (rate_past_gap := venue.measure_rate_past_gap(side, units)) is not None:
                 return rate_past_gap
@@ -260,7 +260,7 @@ class Arbitrageur:
         ):
             error = 1 / probe.taken + 1 / probe.paid + 8 / math.sqrt(coarse_size)
             return MarginalRate(probe.taken / probe.paid, error, probe)
-        return MarginalRate(float(venue.market.rate(side)), 4 / math.sqrt(coarse_size + 1))
+        return MarginalRate(float(venue.market.compute_rate(side)), 4 / math.sqrt(coarse_size + 1))
 
     # ---- trades
 
@@ -324,7 +324,7 @@ class Arbitrageur:
         unit_value = price if side else 1 / price
         if self._curve is not None:
             amount = int(self._curve.find_best_trade(side, unit_value)[0])
-            if self._curve.predicts(side, self.venue.market.tried(side, amount)):
+            if self._curve.predicts(side, self.venue.market.try_sell(side, amount)):
                 return amount
         rate = self.get_rate(side)
         if rate.units * unit_value - 1 + rate.error <= MIN_MARGIN:
@@ -340,5 +340,5 @@ def _is_trade_size_capped(market: Quotes, side: int, fill: Fill) -> bool:
     larger_offer = fill.paid + fill.paid // 20 + 2
     if market.has_quoted_at_least(side, larger_offer):  # accepted amounts form one range
         return False
-    larger_fill = market.tried(side, larger_offer)
+    larger_fill = market.try_sell(side, larger_offer)
     return larger_fill is None or larger_fill.paid < larger_fill.offered

@@ -44,10 +44,10 @@ class ChainVenue:
     async def _read_outpoint(self) -> None:
         session = self._app.session
         await session.refresh()
-        main_utxo = self._app.now().pool
+        main_utxo = self._app.get_chain_state().pool
         assert main_utxo is not None
         self.outpoint = main_utxo.outpoint
-        self.waiting_calls = len(session.ledger.unconfirmed_below([self.outpoint]))
+        self.waiting_calls = len(session.ledger.find_unconfirmed_sources([self.outpoint]))
 
     async def _read(self, if_changed: bool) -> None:
         await self._read_outpoint()
@@ -57,7 +57,7 @@ class ChainVenue:
             return
         market = snapshot_market(self._app)
         if self._pair is not None:
-            market = market.between(*self._pair)
+            market = market.select_pair(*self._pair)
         self.market = self._run_in_event_loop(market) if needs_ledger else market
         self._read_at = moment
 

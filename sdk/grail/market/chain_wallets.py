@@ -19,7 +19,7 @@ from grail.wallet.account import Account
 from grail.wallet.coins import Balance
 
 KEY_PURPOSE = "market agents"
-"""Stands for a class's name in `Account.message_secret`. No class has a space in its name."""
+"""Stands for a class's name in `Account.derive_message_secret`. No class's name has a space."""
 
 MIN_SATS_PAYMENT = 5_000
 """A smaller payment would not cover the fee of a trade."""
@@ -38,11 +38,11 @@ def open_agent_wallet(keeper: Wallet, exchange: Contract) -> Wallet:
     Its key derives from the keeper's, so the keeper's mnemonic restores its coins too.
     """
     session = keeper.inner.session
-    secret = keeper.inner.account.message_secret(KEY_PURPOSE)
+    secret = keeper.inner.account.derive_message_secret(KEY_PURPOSE)
     entropy = tagged_hash("grail/market-wallet/1", secret + bytes(exchange))[:16]
     name = f"market-{tagged_hash('grail/market-name/1', keeper.script + bytes(exchange)).hex()[:8]}"
     account = Account.from_words(name, session.network.chain, seed_words.encode_mnemonic(entropy))
-    account.keep_in(session.store, f"{WALLETS}/{name}.json")
+    account.save_if_missing(session.store, f"{WALLETS}/{name}.json")
     return Wallet(AsyncWallet(session, account, shown=False), keeper.portal)
 
 
@@ -52,7 +52,9 @@ def read_funds(wallet: Wallet, *, only_usable: bool = False) -> Funds:
 
     async def read() -> Balance:
         await session.refresh()
-        return Balance.of((session.usable if only_usable else session.held)(wallet.script))
+        return Balance.of(
+            (session.usable if only_usable else session.list_held_coins)(wallet.script)
+        )
 
     balance = wallet.portal.call(read)
     return Funds(balance.sats, balance.tokens)

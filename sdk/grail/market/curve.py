@@ -109,8 +109,8 @@ def fit_curve(quotes: Quotes, fee: float, sizes: tuple[float, float]) -> Curve |
     `sizes` has the value of both reserves in units of each token. Returns None if no curve fits.
     """
     units = int(sizes[0] / SAMPLE_DIVISOR)
-    small = quotes.tried(0, units)
-    large = quotes.tried(0, 4 * units) if _is_whole(small) else None
+    small = quotes.try_sell(0, units)
+    large = quotes.try_sell(0, 4 * units) if _is_whole(small) else None
     if small is None or large is None or not _is_whole(large):
         return None
     rise = _compute_unit_cost(large) - _compute_unit_cost(small)
@@ -123,5 +123,5 @@ def fit_curve(quotes: Quotes, fee: float, sizes: tuple[float, float]) -> Curve |
         return None
     reserves = (1 - fee) * spot_cost / slope, 1 / slope
     curve = Curve(reserves, fee, 1.5 * rounding, rounding * spot_cost / rise)
-    reverse = quotes.tried(1, int(2 * sizes[1] / SAMPLE_DIVISOR))
+    reverse = quotes.try_sell(1, int(2 * sizes[1] / SAMPLE_DIVISOR))
     return curve if curve.predicts(1, reverse) else None

@@ -71,7 +71,7 @@ class Follower:
         best = None
         for _ in range(MAX_QUOTES):
             units = max(1, min(round(amount), MAX_AMOUNT))
-            fill = quotes.tried(side, units)
+            fill = quotes.try_sell(side, units)
             if fill is None or not (price_after := read_price_after(fill)):
                 if not low and units <= probe_size:  # the move is too small, or nothing lies ahead
                     break

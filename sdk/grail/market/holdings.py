@@ -56,7 +56,7 @@ def _read_app(world: World, state: AppState) -> Holdings:
     holdings = Counter[int]({token: sum(amounts) for token, amounts in state.waiting.items()})
     views = Views(world, state)
     for coin in (state.pool, *(position.coin for position in state.coins.values())):
-        amounts, tokens = views.held(coin)
+        amounts, tokens = views.get_holdings(coin)
         holdings.update(dict(zip(tokens, amounts, strict=True)))
     del holdings[state.tokens[0]]  # an app's own shares are no claim on anybody else
     return holdings

@@ -58,7 +58,7 @@ def interpolate_best_trade(
             amount = int(best * (1 + direction * NEIGHBOR_DISTANCE))
         if amount in fills or not best / 4 < amount < 4 * best:
             return None
-        fill = market.tried(side, amount)
+        fill = market.try_sell(side, amount)
         if fill is None or fill.paid != amount:
             return None
         fills[amount] = fill

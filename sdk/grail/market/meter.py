@@ -71,7 +71,8 @@ class Meter:
             cluster = self._join_clusters((call.state.app.key for call in calls), vbytes)
             if not _fits(cluster.transactions, cluster.vbytes):
                 raise ChainFull(
-                    f"{plans[0].what()} would be call {cluster.transactions} of its apps in this "
+                    f"{plans[0].format_call_name()} would be call {cluster.transactions} of "
+                    "its apps in this "
                     f"block, with {cluster.vbytes:,} vB in total; the limits are "
                     f"{DEFAULT_UNCONFIRMED} calls and {MAX_CLUSTER_VSIZE:,} vB",
                     hint="make this call in the next step",

@@ -113,7 +113,7 @@ class SimulatedOracleFeed(OracleFeed):
         deployed, pairs = self._targets[id(app), is_inverse]
         number = Fraction(self._round_price(price, is_inverse=is_inverse))
         value = round(number * self._stored_units[is_inverse])
-        state = world.state_of(deployed)
+        state = world.get_app_state(deployed)
         log = SimulatedPrices(world, deployed)
         standing = log.read_standing()
         own = [each for each in standing if each.pair in pairs]

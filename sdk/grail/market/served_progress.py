@@ -52,7 +52,7 @@ class ServedProgressFile:
         """Return the stored progress, if any. Raises `TooNew`, or another `DecodeError`."""
         if (raw := self._store.read(self.name)) is None:
             return None
-        location = self._store.shown(self.name)
+        location = self._store.format_path(self.name)
         try:
             TooNew.check(location, msgspec.json.decode(raw, type=_Header).format, FORMAT)
             return msgspec.json.decode(raw, type=ServedProgress)

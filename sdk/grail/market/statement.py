@@ -151,7 +151,8 @@ class Statement:
         valuation = self.closing.valuation
         for token in valuation.list_unpriced(gained):
             is_bitcoin = token in (SATS_NUMBER, valuation.zkbtc)
-            change = f"{'more' if gained[token] > 0 else 'fewer'} {self.closing.world.shown(token)}"
+            direction = "more" if gained[token] > 0 else "fewer"
+            change = f"{direction} {self.closing.world.format_token(token)}"
             yield (
                 f"has {change} than by holding, "
                 f"and their price is unknown{': pass btc_price=' * is_bitcoin}"
@@ -161,4 +162,4 @@ class Statement:
         world = self.closing.world
         if key in self.exchange_names:
             return self.exchange_names[key]
-        return world.app_name(world.apps[key].app) if key in world.apps else "that was reverted"
+        return world.get_app_name(world.apps[key].app) if key in world.apps else "that was reverted"

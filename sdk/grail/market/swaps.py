@@ -29,7 +29,7 @@ def read_swap(
     `tokens` has the priced token and the quote token.
     """
     gets = read_pair_flows(call, tokens)
-    for _, token, units in call.payments() if max(gets) <= 0 else ():
+    for _, token, units in call.list_payments() if max(gets) <= 0 else ():
         if token in tokens and not gets[tokens.index(token)]:  # the output goes to another owner
             gets = (units, gets[1]) if token == tokens[0] else (gets[0], units)
     if gets[0] * gets[1] >= 0 or not _may_be_swap(listing, call):

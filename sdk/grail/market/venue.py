@@ -194,7 +194,7 @@ class Venue:
 
     def find_idle_call(self, side: int, units: int) -> Fill | None:
         """See `QuoteSource`."""
-        fill = self.market.tried(side, units) or self._quote_idle_call(side, units)
+        fill = self.market.try_sell(side, units) or self._quote_idle_call(side, units)
         return fill if fill and fill.taken < COARSE_UNITS and 2 * fill.paid <= units else None
 
     def measure_rate_past_gap(self, side: int, units: int) -> MarginalRate | None:
@@ -202,7 +202,7 @@ class Venue:
         venue = self
         for count in range(MAX_IDLE_CALLS):
             if (call := venue.find_idle_call(side, units)) is None:
-                rate = float(venue.market.rate(side)) if count else 0
+                rate = float(venue.market.compute_rate(side)) if count else 0
                 return MarginalRate(rate, idle_calls=count) if rate else None
             if not call.paid and not venue.changes_state(call):
                 return MarginalRate(0)

@@ -62,7 +62,7 @@ class OrderDesk(Renderable):
             self._reader = SimulatedDeskReader(net, which)
             self.app = net.app(self._reader.app, exchange_class and make_desk_class(exchange_class))
         else:
-            contract = net.labels.contract(which, "app")
+            contract = net.labels.resolve_contract(which, "app")
             inner = net.portal.call(AsyncOrderDesk.open, net.session, contract, exchange_class)
             self._attach(inner, net.portal)
 

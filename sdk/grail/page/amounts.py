@@ -28,7 +28,9 @@ _SEARCHED_MAX = Html(
 
 def render_holdings(units: ViewUnits, holdings: Mapping[str, int]) -> Html:
     """Render one amount on each line."""
-    return Html("".join(units.of(name).render_amount(held) for name, held in holdings.items()))
+    return Html(
+        "".join(units.get_unit(name).render_amount(held) for name, held in holdings.items())
+    )
 
 
 def render_token_select(name: str, label: str, units: Iterable[Unit]) -> Html:

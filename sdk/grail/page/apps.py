@@ -51,14 +51,14 @@ async def render_apps_page(request: PageRequest) -> PageResponse:
     cards = []
     token_rows = []
     names = {
-        contract: format_app_name(session, contract) for contract in session.ledger.contracts()
+        contract: format_app_name(session, contract) for contract in session.ledger.list_contracts()
     }
     for contract, name in sorted(names.items(), key=lambda item: item[1].lower()):
         is_token = classify_contract(session, contract) in ("zkBTC", "token")
         title = render_named_link(abbreviate_id(name), "apps", name, is_token=is_token)
         supply = _count_supply(session, contract)
         if supply or is_token:
-            unit = view_units.of(session.labels.show(contract.token))
+            unit = view_units.get_unit(session.labels.format_token(contract.token))
             number = unit.denomination.format_number(supply)
             token_rows.append((title, NumberText(f"{number} {unit.label}")))
         if not is_token and contract not in desks:
@@ -96,7 +96,7 @@ async def find_only_app_path(session: Session) -> str:
     desks = await map_desks_to_exchanges(session, await fetch_exchange_tokens(session))
     apps = [
         contract
-        for contract in session.ledger.contracts()
+        for contract in session.ledger.list_contracts()
         if contract not in desks and classify_contract(session, contract) not in ("zkBTC", "token")
     ]
     return f"apps/{quote(format_app_name(session, apps[0]), safe='')}" if len(apps) == 1 else ""
@@ -109,7 +109,7 @@ def _count_supply(session: Session, contract: Contract) -> int:
 
 
 def _render_supply(session: Session, contract: Contract) -> Html:
-    unit = ViewUnits(session.labels).of(session.labels.show(contract.token))
+    unit = ViewUnits(session.labels).get_unit(session.labels.format_token(contract.token))
     return tag(
         "dl", unit.render_figure("Supply", _count_supply(session, contract)), class_="figures"
     )
@@ -117,7 +117,9 @@ def _render_supply(session: Session, contract: Contract) -> Html:
 
 def _list_guarded_coins(session: Session, contract: Contract) -> list[Coin]:
     """The coins that can be spent only by the contract's rules."""
-    return session.ledger.at(session.ledger.record.guarded(contract, session.network))
+    return session.ledger.list_coins_at_scripts(
+        session.ledger.record.guarded(contract, session.network)
+    )
 
 
 async def render_app_page(request: PageRequest) -> PageResponse | str:

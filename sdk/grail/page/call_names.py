@@ -89,7 +89,7 @@ def name_own_transaction(session: Session, tx: Tx) -> str:
     is "" for a deploy, whose app has no name yet, and if the node has lost a parent.
     """
     ledger = session.ledger
-    if ledger.absent(txin.outpoint.txid for txin in tx.inputs):
+    if ledger.select_absent_txids(txin.outpoint.txid for txin in tx.inputs):
         return ""
     stages = list_stages(ledger, tx)
     calls = list_calls_in_stages(session, stages)
@@ -125,7 +125,7 @@ def _name_exchange_stage(app: AsyncDeployedApp, stage: TxStage) -> str:
         return ""
     names = [*build_current_market(app).tokens.values()]
     units = ViewUnits(app.session.labels, names)
-    tickers = {name: format_ticker(units.of(name)) for name in names}
+    tickers = {name: format_ticker(units.get_unit(name)) for name in names}
     for event in iter_actions_at(app, [version]):
         return name_exchange_call(app, version, event, tickers)
     return ""
@@ -154,7 +154,9 @@ def _name_liquidity_call(
 def _read_coin_sizes(
     app: AsyncDeployedApp, declared: LiquidityActions, version: MainVersion
 ) -> _Sizes:
-    changes = read_coin_changes(app.views(app.now()), app.contract, version.stage)
+    changes = read_coin_changes(
+        app.make_decoder(app.get_chain_state()), app.contract, version.stage
+    )
     before, after = (
         [coin.fields[declared.fields[-1]] for coin in coins if coin.what == declared.positions]
         for coins in (changes.before, changes.after)

@@ -46,9 +46,9 @@ async def render_chain_page(request: PageRequest) -> PageResponse:
     mempool = tag(
         "div",
         tag("b", "Mempool"),
-        _render_marks(session, ledger.waiting),
-        tag("small", f"{len(ledger.waiting):,} unconfirmed"),
-        tag("small", "Awaits a block" if ledger.waiting else "Empty", class_="depth"),
+        _render_marks(session, ledger.unconfirmed_txids),
+        tag("small", f"{len(ledger.unconfirmed_txids):,} unconfirmed"),
+        tag("small", "Awaits a block" if ledger.unconfirmed_txids else "Empty", class_="depth"),
         class_="card mempool",
     )
     tiles = [mempool, *(_render_block_tile(session, height, times[height]) for height in heights)]
@@ -58,7 +58,7 @@ async def render_chain_page(request: PageRequest) -> PageResponse:
         "Chain",
         [
             tag("div", strip, LEGEND, id="blocks"),
-            await render_tx_list(request, ledger.newest(), "newest", units),
+            await render_tx_list(request, ledger.iter_newest_first(), "newest", units),
         ],
         subtitle="Blocks and transactions, the newest first.",
     )
@@ -75,7 +75,7 @@ async def _fetch_block_times(session: Session, first: int, last: int) -> dict[in
 
 
 def _render_block_tile(session: Session, height: int, block_time: str) -> Html:
-    txids = session.ledger.block(height)[1]
+    txids = session.ledger.get_block(height)[1]
     depth = session.ledger.height - height + 1
     status = tag("small", f"{depth} confirmation{'' if depth == 1 else 's'}", class_="depth")
     return tag(
@@ -106,7 +106,7 @@ async def render_block_page(request: PageRequest) -> PageResponse:
     if not height_text.isdecimal() or len(height_text) > 9:
         raise InvalidInput("this is not a block height", hint="enter an integer, 0 or higher")
     height = int(height_text)
-    block_hash, txids = session.ledger.block(height)
+    block_hash, txids = session.ledger.get_block(height)
     [block_time] = (await _fetch_block_times(session, height, height)).values()
     is_first = height == session.ledger.first
     neighbor_links = (
@@ -136,5 +136,5 @@ async def render_block_page(request: PageRequest) -> PageResponse:
 
 def _iter_block_transactions(session: Session, txids: Sequence[Txid]) -> Iterator[Tx]:
     """The transactions of a block. The coinbase comes last."""
-    txs = (session.ledger.ever_seen(txid) for txid in (*txids[1:], txids[0]))
+    txs = (session.ledger.get_seen_tx(txid) for txid in (*txids[1:], txids[0]))
     return (tx for tx in txs if tx is not None)

@@ -54,7 +54,7 @@ class ClassConnector:
             self._failed_at.clear()
         await session.refresh()
         height = session.ledger.height
-        for contract in set(session.ledger.contracts()) - self._checked:
+        for contract in set(session.ledger.list_contracts()) - self._checked:
             is_app = classify_contract(session, contract) == "app"
             if is_app and self._failed_at.get(contract) != height:
                 try:

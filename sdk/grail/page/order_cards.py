@@ -109,7 +109,7 @@ class OrderCards:
     def _render_row(self, order: PlacedOrder) -> list[str]:
         direction = order.direction.with_btc() if self.units.in_btc else order.direction
         order = replace(order, direction=direction)
-        bought = self.units.of(direction.bought.name)
+        bought = self.units.get_unit(direction.bought.name)
         state = order.format_state()
         detail = ""
         if order.state == "filled":
@@ -119,9 +119,9 @@ class OrderCards:
             lines = "" if order.is_expired else self._describe_expiry(order), order.reason
             detail = join(*(tag("div", line, class_="soft") for line in lines if line))
         price_now = tag("div", f"now {order.format_price(order.quote)}", class_="soft")
-        txid = self.desk.app.session.ledger.spender(order.handle) or order.handle.txid
+        txid = self.desk.app.session.ledger.get_spender(order.handle) or order.handle.txid
         return [
-            self.units.of(direction.sold.name).render_amount(order.amount_in),
+            self.units.get_unit(direction.sold.name).render_amount(order.amount_in),
             bought.render_amount(order.least),
             join(order.format_limit_price(), price_now if order.quote else ""),
             join(render_view_link(state.capitalize(), "transactions", str(txid)), detail),

@@ -31,7 +31,7 @@ def add_range_table(tab: Tab, app: AsyncDeployedApp) -> Tab:
 def _list_rows(app: AsyncDeployedApp) -> tuple[list[list[str]], int]:
     """Return the rows of the newest ranges, and the number of all open ones."""
     provider = read_provider(app)
-    declared, views = provider.declared, app.views(app.now())
+    declared, views = provider.declared, app.make_decoder(app.get_chain_state())
     assert declared.positions is not None
     assert isinstance(provider.runner, ClassRunner)  # only a class can read ranges
     positions = provider.runner.iter_positions(app.description, declared.positions, declared.fields)

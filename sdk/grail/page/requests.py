@@ -138,7 +138,7 @@ def _render_operator_answers(session: Session, entry: LoggedRequest) -> Html:
     for name in names:
         failures = {entry.votes.get(name), entry.signatures.get(name)} - {YES, NOT_NEEDED, None}
         for failure in failures:
-            reason = session.labels.named(entry.refusals.get(name, ""))
+            reason = session.labels.replace_ids_with_names(entry.refusals.get(name, ""))
             by_failure["refused" if reason else str(failure), reason][name] = False
     for (word, reason), group in by_failure.items():
         rows.append(

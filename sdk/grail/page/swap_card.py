@@ -35,7 +35,7 @@ def render_swap_form(
 
     `direction` has the tokens to pay and to receive at first.
     """
-    units = [*map(view_units.of, names)]
+    units = [*map(view_units.get_unit, names)]
 
     def render_picker(name: str, label: str, selected: str) -> Html:
         options = []

@@ -50,7 +50,7 @@ def render_zkbtc_theft_forms(session: Session, thief: str) -> Html:
     vault_form = tag(
         "p", "The vault is empty. Make a deposit in a wallet's Peg tab, and peg it in."
     )
-    if session.vault():
+    if session.list_vault_coins():
         vault_form = _render_form("steal", app_id, thief, (), output="drained")
     vault_part = _add_lasting_output(vault_form, "drained")
     notices = (tag("p", note, class_="soft") for note in notes)

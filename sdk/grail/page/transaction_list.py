@@ -52,13 +52,17 @@ async def _render_row(session: Session, tx: Tx, flow: Flow | None, units: ViewUn
     )
     doubt = ""
     if flow and flow.doubt:
-        doubt = tag("div", f"tokens not shown: {session.labels.named(flow.doubt)}", class_="bad")
+        doubt = tag(
+            "div",
+            f"tokens not shown: {session.labels.replace_ids_with_names(flow.doubt)}",
+            class_="bad",
+        )
     signers = flow.signed if flow else ""
     fee = compute_fee(flow)
     fee_parts = [f"{fee:,} ", tag("span", "sats", class_="soft")] if fee else []
     return render_tx_row(
         tx.txid,
-        session.ledger.confirmed_at(tx.txid),
+        session.ledger.get_confirmation_height(tx.txid),
         tag("td", render_mark(session, tx.txid), action_link, class_="action"),
         tag("td", *_emphasize_amounts(summary), doubt, class_="detail"),
         tag("td", tag("div", signers, title=signers), class_="optional soft signed-by"),
@@ -73,13 +77,13 @@ def _emphasize_amounts(text: str) -> list[str]:
 
 def render_mark(session: Session, txid: Txid) -> Html:
     """Render a mark that shows who signed a transaction."""
-    verdict = session.ledger.verdict(txid)
+    verdict = session.ledger.get_verdict(txid)
     if verdict and (verdict.signed or (verdict.checked and verdict.checked.quorum_inputs)):
         return tag("i", class_="mark operators")
     if verdict and verdict.refusal:  # dishonest operators may have signed it
         flow = build_flow(verdict.tx, session.ledger, session.labels)
         if flow and QUORUM in flow.owners:
             return tag("i", class_="mark operators")
-    height = session.ledger.confirmed_at(txid)
-    is_coinbase = height is not None and session.ledger.block(height)[1][0] == txid
+    height = session.ledger.get_confirmation_height(txid)
+    is_coinbase = height is not None and session.ledger.get_block(height)[1][0] == txid
     return tag("i", class_="mark reward" if is_coinbase else "mark wallets")

@@ -73,7 +73,7 @@ def _format_app_actions(session: Session, tx: Tx, flow: Flow | None) -> Iterator
     for contract, number in (action for stage in stages for action in stage.actions.items()):
         bundle = session.ledger.bundles.get(contract.vk)
         if bundle is not None and number in bundle.actions:
-            name = session.labels.show(contract.token)
+            name = session.labels.format_token(contract.token)
             action = bundle.actions[number].name.partition(".")[0]
             if contract == session.zkbtc and flow and action == "settle":
                 action = "peg-in" if flow.gets(VAULT, 0).get("sats", 0) > 0 else "peg-out"
@@ -99,7 +99,7 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
         raise InvalidInput(
             "this is not a txid", hint="enter 64 hexadecimal digits, 0 to 9 and a to f"
         ) from exc
-    tx = ledger.ever_seen(txid)
+    tx = ledger.get_seen_tx(txid)
     if ledger.is_skipped(txid) and (depth := await ledger.fetch_confirmations(txid)):
         raise InvalidInput(
             f"transaction {txid} has {depth:,} confirmations, but this page does not show it",
@@ -111,9 +111,9 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
             f"no transaction {txid} is on this network",
             hint="check whether the network was reset since you got this txid",
         )
-    height = ledger.confirmed_at(txid)
+    height = ledger.get_confirmation_height(txid)
     flow = NamedFlows(session).build(tx)
-    depth = ledger.confirmations(txid)
+    depth = ledger.count_confirmations(txid)
     finality = "final" if depth >= session.network.k else f"final at {session.network.k}"
     location = "unconfirmed"
     if height is not None:
@@ -134,7 +134,7 @@ async def render_transaction_page(request: PageRequest) -> PageResponse:
         ("status", location),
         ("fee", rate),
         ("size", f"{tx.vsize:,} virtual bytes"),
-        ("rules", format_verdict(ledger.verdict(txid))),
+        ("rules", format_verdict(ledger.get_verdict(txid))),
     )
     diagram = (
         flow.for_display().draw(_make_link_resolver(session))
@@ -211,7 +211,7 @@ def _render_inputs_and_outputs(session: Session, flow: Flow | None) -> Html:
         source = "" if part.outpoint == COINBASE else render_coin_link(part.outpoint)
         rows.append(("in", part.whose, part.held, source))
     for part in (flow.made if flow else ())[:MAX_COINS_PER_SIDE]:
-        spender = session.ledger.spender(part.outpoint)
+        spender = session.ledger.get_spender(part.outpoint)
         unspent_label = (
             "unspent" if session.ledger.is_spend_tracked(part.outpoint) else "not tracked"
         )

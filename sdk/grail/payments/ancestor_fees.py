@@ -63,7 +63,7 @@ async def _compute_extra_fee(
     guarded_coins = [spend.coin for spend in assembled.spends if spend.guarded is not None]
     shortfalls = [0]
     if any(coin.height is None for coin in guarded_coins):
-        ancestors = ledger.unconfirmed_ancestors(assembled.tx)
+        ancestors = ledger.find_unconfirmed_ancestors(assembled.tx)
         vsize, ancestor_fees = await sum_size_and_fees(ledger, ancestors)
         shortfalls.append(rate * vsize - ancestor_fees)
         if len(ancestors) == max_unconfirmed:
@@ -86,7 +86,10 @@ def own_ancestors(ledger: Ledger, made: Assembled) -> int:
     guarded_outpoints = [spend.coin.outpoint for spend in made.spends if spend.guarded is not None]
     if not guarded_outpoints:
         return 0
-    return len(ledger.unconfirmed_ancestors(made.tx) - ledger.unconfirmed_below(guarded_outpoints))
+    return len(
+        ledger.find_unconfirmed_ancestors(made.tx)
+        - ledger.find_unconfirmed_sources(guarded_outpoints)
+    )
 
 
 async def measure_cluster(ledger: Ledger, tx: Tx) -> MempoolCluster:
@@ -96,14 +99,14 @@ async def measure_cluster(ledger: Ledger, tx: Tx) -> MempoolCluster:
     weight = 0
     while queue:
         txid = queue.pop()
-        if txid in txids or not ledger.is_live(txid) or ledger.confirmations(txid):
+        if txid in txids or not ledger.is_live(txid) or ledger.count_confirmations(txid):
             continue
-        member = await ledger.transaction(txid)
+        member = await ledger.fetch_transaction(txid)
         txids.add(txid)
         weight += member.weight
         queue += [txin.outpoint.txid for txin in member.inputs]
         for vout in range(len(member.outputs)):
-            if (child := ledger.spender(member.outpoint(vout))) is not None:
+            if (child := ledger.get_spender(member.outpoint(vout))) is not None:
                 queue.append(child)
     _, fees = await sum_size_and_fees(ledger, txids)
     return MempoolCluster(frozenset(txids), weight, fees)
@@ -117,9 +120,9 @@ async def sum_size_and_fees(ledger: Ledger, txids: Iterable[Txid]) -> tuple[int,
     """
     vsize = fees = 0
     for txid in txids:
-        tx = await ledger.transaction(txid)
+        tx = await ledger.fetch_transaction(txid)
         for txin in tx.inputs:
-            parent = await ledger.transaction(txin.outpoint.txid)
+            parent = await ledger.fetch_transaction(txin.outpoint.txid)
             fees += parent.outputs[txin.outpoint.vout].sats
         fees -= sum(output.sats for output in tx.outputs)
         vsize += tx.vsize

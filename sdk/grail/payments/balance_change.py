@@ -75,7 +75,9 @@ class BalanceChange:
 
         def describe(output: TxOut, charms: Mapping[App, Data] | None) -> _Output:
             units = {
-                labels.show(app): data if app.tag == TOKEN and isinstance(data, int) else None
+                labels.format_token(app): data
+                if app.tag == TOKEN and isinstance(data, int)
+                else None
                 for app, data in (charms or {}).items()
             }
             return _Output(output.script == script, output.sats, units)
@@ -141,7 +143,7 @@ class BalanceChange:
             units, limit = balances.get(name, 0), bounds.limits.get(name, 0)
             if units == limit or (units > limit and not bounds.is_exact):
                 continue
-            token = labels.denominations.of(name)
+            token = labels.denominations.get_denomination(name)
             verb, bound = ("get", "minimum") if limit > 0 else ("pay", "maximum")
             current = max(units, 0) if limit > 0 else -units
             if units > limit:

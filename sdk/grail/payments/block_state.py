@@ -22,10 +22,10 @@ def in_block(session: Session, nft: App, at: OutPoint, *, or_own: bool = False) 
     output that first held it. With `or_own`, unconfirmed transactions of this machine's wallets
     count as if they were in a block, because they are the user's own, and so no attack.
     """
-    while session.ledger.confirmed_at(at.txid) is None:
+    while session.ledger.get_confirmation_height(at.txid) is None:
         if or_own and session.outbox.get(at.txid) is not None:
             break
-        tx = session.ledger.ever_seen(at.txid)
+        tx = session.ledger.get_seen_tx(at.txid)
         inputs = () if tx is None else (txin.outpoint for txin in tx.inputs)
         previous = next(
             (outpoint for outpoint in inputs if nft in get_output_charms(session, outpoint)), None
@@ -38,5 +38,5 @@ def in_block(session: Session, nft: App, at: OutPoint, *, or_own: bool = False) 
 
 def get_output_charms(session: Session, at: OutPoint) -> Mapping[App, Any]:
     """Return the charms on an output, even if the output is already spent."""
-    verdict = session.ledger.verdict(at.txid)
+    verdict = session.ledger.get_verdict(at.txid)
     return {} if verdict is None else verdict.charms[at.vout] or {}

@@ -19,12 +19,12 @@ def make_choice_path(exchange: Contract) -> str:
 def read_remembered_desks(labels: Labels, exchange: Contract) -> list[App]:
     """Return the tokens of the desks, the latest choice first. Their deploys may be undone."""
     choices = labels.store.read(make_choice_path(exchange)) or b""
-    return [*filter(None, map(labels.known, choices.decode(errors="replace").split()))]
+    return [*filter(None, map(labels.get_known_app, choices.decode(errors="replace").split()))]
 
 
 def remember_desk(labels: Labels, exchange: Contract, desk: Contract) -> None:
     """Make a desk the latest choice. The earlier ones stay, since they may have open orders."""
-    with labels.store.locked():
+    with labels.store.hold_lock():
         tokens = dict.fromkeys([desk.token, *read_remembered_desks(labels, exchange)])
         lines = "\n".join(map(str, tokens))
         labels.store.write(make_choice_path(exchange), lines.encode(), lasting=True)

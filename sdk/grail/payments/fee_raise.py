@@ -105,8 +105,8 @@ def _find_own_descendant(session: Session, account: Account, txid: Txid) -> Txid
     """Return the nearest unconfirmed descendant of a transaction that pays to this wallet."""
     ledger = session.ledger
     lineages = {
-        coin.outpoint.txid: ledger.unconfirmed_below([coin.outpoint])
-        for coin in ledger.coins(account.script)
+        coin.outpoint.txid: ledger.find_unconfirmed_sources([coin.outpoint])
+        for coin in ledger.list_coins(account.script)
         if coin.height is None
     }
     descendants = [own_txid for own_txid, ancestors in lineages.items() if txid in ancestors]
@@ -120,9 +120,9 @@ def newest_use(session: Session, account: Account, app: Contract) -> Txid:
     there is none.
     """
     ledger = session.ledger
-    format_name = session.labels.show
-    unconfirmed = ledger.unconfirmed_below(coin.outpoint for coin in ledger.holders(app.nft))
-    own_txids = unconfirmed & {coin.outpoint.txid for coin in ledger.coins(account.script)}
+    format_name = session.labels.format_token
+    unconfirmed = ledger.find_unconfirmed_sources(coin.outpoint for coin in ledger.holders(app.nft))
+    own_txids = unconfirmed & {coin.outpoint.txid for coin in ledger.list_coins(account.script)}
     if not own_txids:
         raise InvalidInput(
             f"{len(unconfirmed)} uses of {format_name(app.token)} wait for a block, "
@@ -132,7 +132,9 @@ def newest_use(session: Session, account: Account, app: Contract) -> Txid:
             if unconfirmed
             else "",
         )
-    return max(own_txids, key=lambda txid: len(ledger.unconfirmed_below([OutPoint(txid, 0)])))
+    return max(
+        own_txids, key=lambda txid: len(ledger.find_unconfirmed_sources([OutPoint(txid, 0)]))
+    )
 
 
 @dataclass(frozen=True)
@@ -155,7 +157,7 @@ class _FeeBump:
             raise InvalidInput(
                 f"fee rate of {rate} sat/vB, expected 1 to {session.configuration.max_fee_rate}"
             )
-        status = await session.fate(txid)
+        status = await session.fetch_tx_status(txid)
         status.check()
         if status.state == DROPPED:
             return cls._from_dropped_tx(session, account, txid, rate)
@@ -164,9 +166,9 @@ class _FeeBump:
             reason = reasons.get(status.state, "it is in a block already")
             raise InvalidInput(f"the fee of {txid} cannot be raised: {reason}", hint=status.why)
         own_outputs = [
-            coin for coin in session.ledger.coins(account.script) if coin.outpoint.txid == txid
+            coin for coin in session.ledger.list_coins(account.script) if coin.outpoint.txid == txid
         ]
-        tx = await session.ledger.transaction(txid)
+        tx = await session.ledger.fetch_transaction(txid)
         return cls(
             session, account, tx, await cls._compute_mempool_entry(session, tx), own_outputs, rate
         )
@@ -175,7 +177,7 @@ class _FeeBump:
     async def _compute_mempool_entry(session: Session, tx: Tx) -> MempoolEntry:
         """Return a transaction's size and fee, both alone and with its unconfirmed ancestors."""
         vsize, fee = await sum_size_and_fees(session.ledger, [tx.txid])
-        ancestors = session.ledger.unconfirmed_ancestors(tx)
+        ancestors = session.ledger.find_unconfirmed_ancestors(tx)
         ancestor_vsize, ancestor_fees = await sum_size_and_fees(session.ledger, ancestors)
         entry = await session.node.getmempoolentry(tx.txid)
         return replace(
@@ -314,7 +316,9 @@ class _FeeBump:
         """
         session = self.session
         own_script = self.account.script
-        ancestors = map(session.ledger.ever_seen, session.ledger.unconfirmed_ancestors(self.tx))
+        ancestors = map(
+            session.ledger.get_seen_tx, session.ledger.find_unconfirmed_ancestors(self.tx)
+        )
         for tx in (self.tx, *ancestors):
             if tx is not None and any(out.script == own_script for out in tx.outputs):
                 input_charms = (get_output_charms(session, txin.outpoint) for txin in tx.inputs)
@@ -356,7 +360,7 @@ class _FeeBump:
         queue = [self.tx.txid]
         seen = set[Txid]()
         while queue:
-            for child in self.session.ledger.children(queue.pop()):
+            for child in self.session.ledger.list_child_txids(queue.pop()):
                 if child not in seen:
                     seen.add(child)
                     queue.append(child)
@@ -374,7 +378,9 @@ class _FeeBump:
             )
         session = self.session
         old_tx = self.tx
-        children = set(session.ledger.children(old_tx.txid)) | session.outbox.children(old_tx.txid)
+        children = set(session.ledger.list_child_txids(old_tx.txid)) | session.outbox.children(
+            old_tx.txid
+        )
         if children:
             raise InvalidInput(
                 f"{len(children)} transactions spend outputs of {old_tx.txid}: a replacement would "
@@ -491,7 +497,7 @@ class _FeeBump:
         """Return the spent outputs. Raises `InvalidInput` if another wallet must sign again."""
         prevouts = []
         for txin in self.tx.inputs:
-            parent = await self.session.ledger.transaction(txin.outpoint.txid)
+            parent = await self.session.ledger.fetch_transaction(txin.outpoint.txid)
             prevouts.append(parent.outputs[txin.outpoint.vout])
         quorum_inputs = self._find_quorum_inputs(prevouts)
         for index, output in enumerate(prevouts):

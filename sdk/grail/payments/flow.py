@@ -120,7 +120,7 @@ class Flow:
         return Denominations(decimals)
 
     def for_display(self) -> Flow:
-        """Return the flow as people see it: see `Denominations.for_display`."""
+        """Return the flow as people see it: see `Denominations.select_for_display`."""
         return self.with_btc() if self.denominations.decimals else self
 
     def with_btc(self, name: str = "zkBTC") -> Flow:
@@ -450,7 +450,7 @@ def _sum_amounts(parts: Iterable[Part]) -> Counter[str]:
 def _format_amounts(net: Counter[str], tokens: Denominations, token_output_sats: int = 0) -> str:
     """Return the positive amounts as text, with the tokens first."""
     phrases = [
-        format_amount(count, tokens.of(token))
+        format_amount(count, tokens.get_denomination(token))
         for token, count in sorted(net.items())
         if count > 0 and token != SATS
     ]
@@ -500,7 +500,7 @@ def _format_coin_label(part: Part) -> list[str]:
     """Return the lines of a coin's label, without the sats of a coin that only carries charms."""
     tokens = get_denominations(part.charms)
     units = [
-        format_amount(count, tokens.of(token))
+        format_amount(count, tokens.get_denomination(token))
         for token, count in part.charms.items()
         if count is not None
     ]
@@ -543,7 +543,7 @@ def build_flow(
             )
         ]
     else:
-        parents = [ledger.ever_seen(txin.outpoint.txid) for txin in tx.inputs]
+        parents = [ledger.get_seen_tx(txin.outpoint.txid) for txin in tx.inputs]
         prevouts = [
             parent.outputs[txin.outpoint.vout]
             for txin, parent in zip(tx.inputs, parents, strict=True)
@@ -563,7 +563,7 @@ def build_flow(
                 signer_names.add("its owner" if is_script_path else input_parts[-1].whose)
             elif not operators:
                 signer_names.add(QUORUM)
-    verdict = ledger.verdict(tx.txid)
+    verdict = ledger.get_verdict(tx.txid)
     # Without the ledger's verdict, take the spell as it is: the sending wallet has checked it.
     output_charms = (
         _read_unchecked_charms(tx) if verdict is None else dict(enumerate(verdict.charms))
@@ -615,7 +615,7 @@ class Outputs:
 
     def _format_app_name(self, contract: Contract) -> str:
         """Return an app's name in a form that no wallet has, since both may have the same name."""
-        name = self._labels.show(contract.token)
+        name = self._labels.format_token(contract.token)
         return f"app {name}" if name in self._labels.owners.values() else name
 
     def _is_guarded(self, output: TxOut, contract: Contract) -> bool:
@@ -629,7 +629,7 @@ class Outputs:
         if output.script in labels.owners:
             owner = labels.owners[output.script]
             return owner, escrow or owner.endswith(DEPOSIT_OF)
-        zkbtc = labels.find("zkBTC").contract
+        zkbtc = labels.resolve_app("zkBTC").contract
         for contract in {zkbtc, *(app.contract for app in charms)}:
             if self._is_guarded(output, contract):
                 return self._format_app_name(contract) if charms else VAULT, True
@@ -643,9 +643,9 @@ def named(charms: Mapping[App, Data], labels: Labels) -> DenominatedDict[int | N
     holdings: dict[str, int | None] = {}
     for app, data in charms.items():
         if app.tag == TOKEN:
-            holdings[labels.show(app)] = data
+            holdings[labels.format_token(app)] = data
         else:
-            holdings[f"state of {labels.show(app.contract.token)}"] = None
+            holdings[f"state of {labels.format_token(app.contract.token)}"] = None
     ordered = dict(sorted(holdings.items(), key=lambda item: (item[1] is None, item[0])))
     return attach_denominations(ordered, labels.denominations.select(holdings))
 
@@ -653,7 +653,10 @@ def named(charms: Mapping[App, Data], labels: Labels) -> DenominatedDict[int | N
 def format_charms(charms: DenominatedDict[int | None]) -> list[str]:
     """Format each token and each state in a result of `named`."""
     tokens = get_denominations(charms)
-    return [name if n is None else format_amount(n, tokens.of(name)) for name, n in charms.items()]
+    return [
+        name if n is None else format_amount(n, tokens.get_denomination(name))
+        for name, n in charms.items()
+    ]
 
 
 def _read_input_charms(tx: Tx, ledger: Ledger) -> list[Mapping[App, Data]]:
@@ -663,9 +666,9 @@ def _read_input_charms(tx: Tx, ledger: Ledger) -> list[Mapping[App, Data]]:
     is_dropped_spell = not ledger.is_live(tx.txid) and spell.readable(tx) is not None
     charms: dict[Txid, Mapping[int, Mapping[App, Data] | None]] = {}
     for txid in {txin.outpoint.txid for txin in tx.inputs}:
-        if verdict := ledger.verdict(txid):
+        if verdict := ledger.get_verdict(txid):
             charms[txid] = dict(enumerate(verdict.charms))
-        elif is_dropped_spell and (parent := ledger.ever_seen(txid)):
+        elif is_dropped_spell and (parent := ledger.get_seen_tx(txid)):
             charms[txid] = _read_unchecked_charms(parent)
         else:
             charms[txid] = {}

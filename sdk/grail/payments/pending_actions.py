@@ -199,11 +199,11 @@ def _find_own_progress(session: Session, script: bytes, txid: Txid) -> CallProgr
 async def _find_payment(session: Session, script: bytes, txid: Txid) -> Tx:
     """Return the transaction by which a wallet's unlisted call paid. Raises `PendingChanged`."""
     try:
-        status = session.last_fate(txid)
+        status = session.get_last_status(txid)
     except InvalidInput:
         status = None
     if status is not None and status.sent and not is_dropped(session, status):
-        tx = await session.known(status.by or txid)
+        tx = await session.fetch_transaction(status.by or txid)
         if _is_own_transaction(session, script, tx):
             return tx
     raise PendingChanged(f"the wallet has no pending call {txid}", hint=RELOAD_HINT)

@@ -141,12 +141,12 @@ class PendingCall:
 def list_pending_calls(session: Session) -> list[PendingCall]:
     """Return the calls of all local wallets that have no receipt, or that the node has lost."""
     outbox = session.outbox
-    jobs = dict(outbox.pending.jobs())
+    jobs = dict(outbox.pending.iter_records())
     for job in outbox.list_absent(session.ledger):
-        status = session.last_fate(job.txid)
+        status = session.get_last_status(job.txid)
         if is_dropped(session, status) or (status.displaced and not status.dead):
             jobs.setdefault(job.txid, job)
-    locked = outbox.locks.locked()
+    locked = outbox.locks.read_locked_coins()
     attempts = {txid: _inspect_attempt(session, jobs[txid], locked) for txid in sorted(jobs)}
     multipart_calls = list[PendingCall]()
     for progress in list_progress(session):
@@ -176,8 +176,8 @@ def _group_parts(
 def list_reserved_coins(session: Session, script: bytes) -> list[Coin]:
     """Return the coins of a script that its interrupted calls keep from other calls."""
     outbox = session.outbox
-    reserved = outbox.list_reserved_coins(b"", session.ledger) - outbox.locks.locked()
-    coins = map(session.ledger.coin, sorted(reserved))
+    reserved = outbox.list_reserved_coins(b"", session.ledger) - outbox.locks.read_locked_coins()
+    coins = map(session.ledger.get_coin, sorted(reserved))
     return [coin for coin in coins if coin and coin.output.script == script]
 
 
@@ -193,7 +193,7 @@ def _has_rival(session: Session, status: TxStatus) -> bool:
 
 def _inspect_attempt(session: Session, job: Outgoing, locked: set[OutPoint]) -> CallAttempt:
     outbox = session.outbox
-    status = outbox.status(job, session.ledger)
+    status = outbox.get_status(job, session.ledger)
     conflict = None if status.by is None else outbox.get(status.by)
     # `status.cancelled` misses a cancellation that spends a coin of an ancestor.
     is_cancelled = status.cancelled or (conflict is not None and conflict.what == CANCELLATION)
@@ -212,7 +212,7 @@ def _inspect_attempt(session: Session, job: Outgoing, locked: set[OutPoint]) -> 
     else:
         state = CallState.PAID
     inputs = outbox.collect_needed_inputs(job, session.ledger)
-    coins = filter(None, map(session.ledger.coin, sorted(inputs)))
+    coins = filter(None, map(session.ledger.get_coin, sorted(inputs)))
     return CallAttempt(job, status, state, inputs, tuple(coins))
 
 

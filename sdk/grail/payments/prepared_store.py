@@ -148,7 +148,9 @@ class PreparedStore:
     def _names(
         self, script: bytes, intent: bytes | None, suffix: str | tuple[str, ...]
     ) -> tuple[str, ...]:
-        names = [f"{UNFINISHED}/{n}" for n in self._store.names(UNFINISHED) if n.endswith(suffix)]
+        names = [
+            f"{UNFINISHED}/{n}" for n in self._store.list_names(UNFINISHED) if n.endswith(suffix)
+        ]
         prefix = _make_prefix(script, intent) if names else ""
         return tuple(name for name in names if name.startswith(prefix))
 
@@ -167,7 +169,7 @@ class PreparedStore:
     def _parse[Record: (Unsigned, FirstLimits)](
         self, kind: type[Record], name: str, raw: bytes
     ) -> Record:
-        path = self._store.shown(name)
+        path = self._store.format_path(name)
         try:
             version, body = read(tuple[int, bytes], codec.decode(raw, max_bytes=len(raw)), "file")
             TooNew.check(path, version, FORMAT)

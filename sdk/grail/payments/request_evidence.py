@@ -73,7 +73,7 @@ async def _strip_uncheckable_inclusion(item: TxEvidence, psbt: Psbt, ledger: Led
     """
     if item.inclusion is None or not ledger.pinned:
         return item
-    height = ledger.confirmed_at(item.tx.txid)
+    height = ledger.get_confirmation_height(item.tx.txid)
     if height is None:
         height = (await ledger.node.getblockheader_info(item.inclusion.block)).height
     if height >= ledger.pinned or any(i.outpoint.txid == item.tx.txid for i in psbt.tx.inputs):
@@ -86,13 +86,13 @@ async def _load_known_chain(psbt: Psbt, ledger: Ledger, *, of_change: bool) -> K
     proofs: dict[Txid, Inclusion | None] = {}
 
     def look_up_tx(txid: Txid) -> Tx | None:
-        return fetched.get(txid) or (None if ledger.is_skipped(txid) else ledger.ever_seen(txid))
+        return fetched.get(txid) or (None if ledger.is_skipped(txid) else ledger.get_seen_tx(txid))
 
     transactions = _LazyTxidMap(look_up_tx)
-    inclusions = _LazyTxidMap(lambda txid: proofs.get(txid) or ledger.inclusion(txid))
+    inclusions = _LazyTxidMap(lambda txid: proofs.get(txid) or ledger.build_inclusion_proof(txid))
     chain = KnownChain(transactions, inclusions, ledger.record, ledger.network, of_change)
     while absent := evidence.missing(psbt, chain):
-        fetched |= {txid: await ledger.transaction(txid) for txid in absent}
+        fetched |= {txid: await ledger.fetch_transaction(txid) for txid in absent}
         for txid in filter(ledger.is_skipped, absent):
             proofs[txid] = await ledger.fetch_inclusion_proof(txid)
     return chain

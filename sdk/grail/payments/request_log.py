@@ -107,7 +107,7 @@ class RequestLog:
 
     def names(self) -> list[str]:
         """Return the names of the logged requests, the newest first. `get` takes these names."""
-        return self._store.names(ASKED)[::-1]
+        return self._store.list_names(ASKED)[::-1]
 
     def about(self, txid: str) -> LoggedRequest | None:
         """Return the newest request for a transaction, or None if this machine sent none."""

@@ -31,12 +31,12 @@ def list_coins_to_revoke(session: SendContext, script: bytes) -> list[list[Coin]
     outbox, ledger = session.outbox, session.ledger
     groups = []
     for job in (unsigned.job for unsigned in outbox.prepared.list(script)):
-        status = outbox.status(job, ledger)
+        status = outbox.get_status(job, ledger)
         is_paid = any(map(ledger.is_live, outbox.find_payment_versions([job.txid])))
-        rivals = sorted(filter(None, map(ledger.spender, job.coins)))
+        rivals = sorted(filter(None, map(ledger.get_spender, job.coins)))
         if is_paid or status.dead or any(_is_safe_from(session, rival, job) for rival in rivals):
             continue
-        coins = [c for c in map(ledger.coin, job.coins) if c and c.output.script == script]
+        coins = [c for c in map(ledger.get_coin, job.coins) if c and c.output.script == script]
         if rivals and not coins and not status.rival_depth:
             noun = hints.format_call_noun(job.what)
             raise Unavailable(
@@ -53,14 +53,14 @@ def _is_safe_from(session: SendContext, rival: Txid, job: Outgoing) -> bool:
 
     Nodes rate a transaction together with its unconfirmed parents, so then only its fee is certain.
     """
-    if session.ledger.confirmations(rival):
+    if session.ledger.count_confirmations(rival):
         return True
     sent = session.outbox.get(rival)
     if sent is None:
         return False
     has_the_rate = sent.fee >= _estimate_rate(job) * sent.tx.vsize
     return sent.fee >= job.fee or (
-        has_the_rate and not session.ledger.unconfirmed_ancestors(sent.tx)
+        has_the_rate and not session.ledger.find_unconfirmed_ancestors(sent.tx)
     )
 
 
@@ -80,7 +80,7 @@ def build_outbidding(
     cancellation = build(funding)
     jobs = _list_psbts_to_outbid(session, funding.keep_at, coins)
     fee = max((job.fee for job in jobs), default=0)
-    if cancellation.fee >= fee or not session.ledger.unconfirmed_ancestors(cancellation.tx):
+    if cancellation.fee >= fee or not session.ledger.find_unconfirmed_ancestors(cancellation.tx):
         return cancellation
     with suppress(InsufficientFunds):
         raised = build(replace(funding, below=fee - funding.rate * cancellation.vsize))

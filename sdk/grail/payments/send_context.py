@@ -80,10 +80,10 @@ class SendContext(Protocol):
     async def find_operators(self) -> bool:
         """On a joined network, find the operators again. Returns whether a host has changed."""
 
-    def ranked(self, keys: Sequence[XOnlyKey]) -> HostTransport:
+    def open_transport(self, keys: Sequence[XOnlyKey]) -> HostTransport:
         """Return the transport to these operators."""
 
-    def held(self, script: bytes, among: Sequence[OutPoint] | None = None) -> list[Coin]:
+    def list_held_coins(self, script: bytes, among: Sequence[OutPoint] | None = None) -> list[Coin]:
         """Return the coins at a script that no dropped transaction needs."""
 
     def at_rate(self, purse: Purse, fee_rate: int | None, *, cancel: bool = False) -> Purse:
@@ -92,7 +92,7 @@ class SendContext(Protocol):
     def outlook(self, txid: Txid) -> LiveStatus:
         """Return a transaction's live status."""
 
-    async def known(self, txid: Txid) -> Tx:
+    async def fetch_transaction(self, txid: Txid) -> Tx:
         """Return a transaction of the outbox or the chain."""
 
     def turn(self, contract: Contract) -> AbstractAsyncContextManager[Turn]:

@@ -60,7 +60,7 @@ async def build_signing_request(
 ) -> bytes:
     """Return the signing request for a proven transaction: PSBT, bundles and evidence."""
     previous = {
-        txin.outpoint.txid: await session.ledger.transaction(txin.outpoint.txid)
+        txin.outpoint.txid: await session.ledger.fetch_transaction(txin.outpoint.txid)
         for txin in proven.tx.inputs
     }
     psbt = proven.psbt(previous, *accounts)
@@ -99,7 +99,7 @@ async def collect_signatures(
         scope = session.scope()
         job = SigningJob.read(session.network, request)
         report = Report()
-        names = [session.file.name_of(key) for key in scope.keys]
+        names = [session.file.get_operator_name(key) for key in scope.keys]
         log_entry = partial(
             LoggedRequest.from_report,
             report,
@@ -112,7 +112,7 @@ async def collect_signatures(
                 job,
                 session.network,
                 scope,
-                session.ranked(scope.keys),
+                session.open_transport(scope.keys),
                 limits=session.limits,
                 publish=session.publish,
                 renew=partial(renew_request, session, of_change=bool(switches % 2), lean=lean),
@@ -173,7 +173,7 @@ async def _diagnose_missed_quorum(session: SendContext, rule: str, txid: Txid) -
     # Silence has a visible cause only on a devnet, whose processes are on this machine.
     if rule not in BEHIND and not (file.is_devnet and rule in TAKEOVER):
         return ""
-    transport = session.ranked([operator.key for operator in file.operators])
+    transport = session.open_transport([operator.key for operator in file.operators])
     is_attested = session.configuration.attesting is not None
     health = await check_health(file, session.node, transport, is_attested=is_attested)
     if health.can_sign:
@@ -216,7 +216,7 @@ async def _fetch_conflicting_tx(
     for operator in reporters[: scope.spare + 1]:
         with contextlib.suppress(GrailError), anyio.move_on_after(session.limits.opener):
             body = clusters.encode_cluster_request(Txid.from_hex(txid))
-            response = session.ranked(scope.keys).post(operator, clusters.PATH, body)
+            response = session.open_transport(scope.keys).post(operator, clusters.PATH, body)
             await clusters.submit_cluster(session.node, await response)
 
 
@@ -259,7 +259,7 @@ async def prepare_request(
     )
     if history:
         scope = session.scope()
-        await show(history, scope, session.ranked(scope.keys), session.limits)
+        await show(history, scope, session.open_transport(scope.keys), session.limits)
     return request.serialize()
 
 

@@ -33,7 +33,7 @@ def _build_split(
     if not draft.spends:  # another call was faster
         raise error
     draft.spend_first(funding)
-    draft.keep_apart(funding.keep_at, needed=set(error.tokens) & set(draft.surplus()))
+    draft.keep_apart(funding.keep_at, needed=set(error.tokens) & set(draft.compute_surplus()))
     draft.fund(funding)
     return draft.assemble()
 
@@ -78,7 +78,7 @@ async def split_off_tokens(
     `MAX_UNCAPPED_SPLITS`.
     """
     build_split = partial(_build_split, session, error)
-    names = " and ".join(map(session.labels.show, error.tokens))
+    names = " and ".join(map(session.labels.format_token, error.tokens))
     max_fee = fee_limit.most
     cap = SMALL_FEE if max_fee is None and len(error.coins) > MAX_UNCAPPED_SPLITS else max_fee
     if (

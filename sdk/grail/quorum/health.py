@@ -155,8 +155,8 @@ def judge_health(
     newest = select_newest(answers.reports.values()) if answers.reports else None
     keys = newest.members | newest.expelled if newest else {each.key for each in file.operators}
     obstacles = {
-        file.name_of(key): _find_member_obstacle(key, answers, newest, chain)
-        for key in sorted(keys, key=file.name_of)
+        file.get_operator_name(key): _find_member_obstacle(key, answers, newest, chain)
+        for key in sorted(keys, key=file.get_operator_name)
     }
     needed_processes = {
         name: state

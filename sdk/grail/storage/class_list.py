@@ -64,7 +64,7 @@ def read_students(store: Store) -> dict[str, Student]:
         return msgspec.json.decode(store.read(FILE) or b"{}", type=dict[str, Student])
     except msgspec.DecodeError as exc:
         hint = "delete it: students appear again when they join"
-        raise DecodeError(f"{store.shown(FILE)}: not a list of students", hint=hint) from exc
+        raise DecodeError(f"{store.format_path(FILE)}: not a list of students", hint=hint) from exc
 
 
 def serialize_students(students: Mapping[str, Student]) -> bytes:

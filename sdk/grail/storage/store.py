@@ -87,16 +87,16 @@ class Store(Protocol):
     def remove(self, name: str) -> None:
         """Delete a file if it exists."""
 
-    def names(self, folder: str) -> list[str]:
+    def list_names(self, folder: str) -> list[str]:
         """The names of the files in a folder, sorted and without the folder's name."""
 
-    def locked(self) -> AbstractContextManager[object]:
+    def hold_lock(self) -> AbstractContextManager[object]:
         """Lock the store against other programs, while files are read, changed and written.
 
         Hold the lock only briefly. It cannot be taken again inside the `with` block.
         """
 
-    def shown(self, name: str) -> str:
+    def format_path(self, name: str) -> str:
         """The location of a file, for error messages."""
 
 
@@ -145,8 +145,8 @@ class DiskStore:
         except OSError as exc:
             raise make_unwritable_error(path, exc) from exc
 
-    def names(self, folder: str) -> list[str]:
-        """See `Store.names`. Temporary files and the lock file of Windows are left out."""
+    def list_names(self, folder: str) -> list[str]:
+        """See `Store.list_names`. Temporary files and the lock file of Windows are left out."""
         path = self._folder / folder
         try:
             names = (file.name for file in path.iterdir())
@@ -155,8 +155,8 @@ class DiskStore:
             raise unreadable(path, exc) from exc
 
     @contextlib.contextmanager
-    def locked(self) -> Iterator[None]:
-        """See `Store.locked`."""
+    def hold_lock(self) -> Iterator[None]:
+        """See `Store.hold_lock`."""
         # The lock is on a subfolder, because the process that runs a devnet holds a lock on the
         # network's folder all the time.
         folder = self._folder / WALLETS
@@ -171,8 +171,8 @@ class DiskStore:
         finally:
             os.close(handle)
 
-    def shown(self, name: str) -> str:
-        """See `Store.shown`."""
+    def format_path(self, name: str) -> str:
+        """See `Store.format_path`."""
         return str(self._folder / name)
 
 
@@ -228,8 +228,8 @@ class MemoryStore:
             files, file = self._locate_file(name)
             files.pop(file, None)
 
-    def names(self, folder: str) -> list[str]:
-        """See `Store.names`."""
+    def list_names(self, folder: str) -> list[str]:
+        """See `Store.list_names`."""
         with self._lock:
             return sorted(self._folders.get(folder, ()))
 
@@ -237,10 +237,10 @@ class MemoryStore:
         folder, _, file = name.rpartition("/")
         return self._folders.setdefault(folder, {}), file
 
-    def locked(self) -> AbstractContextManager[object]:
-        """See `Store.locked`. The lock is for the threads of this process."""
+    def hold_lock(self) -> AbstractContextManager[object]:
+        """See `Store.hold_lock`. The lock is for the threads of this process."""
         return self._lock
 
-    def shown(self, name: str) -> str:
-        """See `Store.shown`."""
+    def format_path(self, name: str) -> str:
+        """See `Store.format_path`."""
         return f"{name} (in memory)"

@@ -250,11 +250,11 @@ def _build_exchange_entries(
     """An entry for each exchange, and the names of the priced token and of the other one."""
     pools, names = inputs.select_pairs(apps, token)
     first_name, first_pool = next(iter(pools.items()))
-    tokens = first_pool.denominations.of_pair(*names)
+    tokens = first_pool.denominations.get_pair(*names)
     prices = {}
     for name, pool in pools.items():
         prices[name] = _read_price(name, pool, names)
-        if pool.denominations.of_pair(*names) != tokens:
+        if pool.denominations.get_pair(*names) != tokens:
             raise InvalidInput(
                 f"{' and '.join(names)} have different decimals at {name} than at {first_name}",
                 hint="issue each token with the same decimals in all simulations",

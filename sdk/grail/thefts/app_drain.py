@@ -74,7 +74,7 @@ def _rank_action(action: Action) -> tuple[int, int]:
 
 
 def _list_guarded_coins(ledger: Ledger, contract: Contract) -> list[Coin]:
-    return ledger.at(ledger.record.guarded(contract, ledger.network))
+    return ledger.list_coins_at_scripts(ledger.record.guarded(contract, ledger.network))
 
 
 def _get_kind(contract: Contract, coin: Coin) -> int | None:
@@ -134,7 +134,7 @@ class _ForgedDraft(Draft):
 
     def pay_thief(self) -> Assembled:
         """Pay the thief all that is on no output yet, and add the fee."""
-        tokens = {token: units for token, units in self.surplus().items() if units}
+        tokens = {token: units for token, units in self.compute_surplus().items() if units}
         self.pay(self._funding.keep_at, CARRIER + self._stolen_sats, tokens)
         self.fund(self._funding)
         return self.assemble()
@@ -202,7 +202,7 @@ class _ForgedDraft(Draft):
 
     def _find_app(self, field: Data) -> Contract | None:
         """Return the app whose id is in a field."""
-        token = self._ledger.token(int.from_bytes(field)) if isinstance(field, bytes) else None
+        token = self._ledger.find_token(int.from_bytes(field)) if isinstance(field, bytes) else None
         is_app = token is not None and self._ledger.holders(token.contract.nft, MAIN_KIND)
         return token.contract if token and is_app else None
 

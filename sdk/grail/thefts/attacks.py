@@ -56,7 +56,7 @@ async def _build_honest_swap(
 ) -> Assembled:
     app = await find_exchange(session, pool)
     market = build_current_market(app)
-    call = build_swap_call(app, market.side(give), give, amount, market)
+    call = build_swap_call(app, market.get_side(give), give, amount, market)
     plan = app.plan(*call, _make_funding(session, account))
     return await _prove_transaction(session, plan.built)
 
@@ -90,7 +90,7 @@ async def replayed_proof(
 
 async def _build_honest_peg_in(session: Session, pending: PendingDeposit) -> Assembled:
     await session.refresh()
-    coin = session.ledger.coin(pending.coin.outpoint) or pending.coin
+    coin = session.ledger.get_coin(pending.coin.outpoint) or pending.coin
     assembled = draft_peg_in(
         session.context(), session.apps.zkbtc, pending.deposit, coin, session.rate
     )
@@ -183,7 +183,7 @@ async def ask(session: Session, attack: Attack, transport: Transport, operators:
     The signature of each refusal is verified.
     """
     answers = await poll_operators(session, attack.frame, transport, operators)
-    names = [session.file.name_of(key) for key in session.context().roster.keys]
+    names = [session.file.get_operator_name(key) for key in session.context().roster.keys]
     session.request_log.append(build_log_entry(answers, attack.title, names))
     others = {
         **answers.failed,

@@ -189,7 +189,7 @@ async def steal(session: Session, thief: Account, loot: Loot, how: str = "") -> 
     elif isinstance(loot, HasScript):
         _check_variant(how, ())
         return await _attempt_unsigned_spend(session, thief, loot, funding)
-    elif (contract := session.labels.contract(loot)) == session.zkbtc:
+    elif (contract := session.labels.resolve_contract(loot)) == session.zkbtc:
         _check_variant(how, ())
         title, assembled = _draft_vault_theft(session, funding)
     else:
@@ -212,7 +212,7 @@ def _check_was_judged(theft: Theft) -> None:
 
 
 def _draft_vault_theft(session: Session, funding: Purse) -> tuple[str, Assembled]:
-    if not (vault := session.vault()):
+    if not (vault := session.list_vault_coins()):
         raise InvalidInput(
             "nothing to steal: the vault is empty", hint="make a deposit, and peg it in first"
         )
@@ -227,7 +227,7 @@ def _draft_app_theft(
 ) -> tuple[str, Assembled]:
     _check_variant(variant, (NO_PROOF,))
     ledger, labels = session.ledger, session.labels
-    name = labels.show(contract.token)
+    name = labels.format_token(contract.token)
     if is_destroyed(session, contract):
         raise InvalidInput(f"a theft has already destroyed {name}", hint="try another app")
     if not ledger.holders(contract.nft):
@@ -266,7 +266,7 @@ def _draft_deposit_theft(
             f"this deposit belongs to {thief.name}, so taking it is not a theft",
             hint="try it with another wallet",
         )
-    coin = session.ledger.coin(pending.coin.outpoint)
+    coin = session.ledger.get_coin(pending.coin.outpoint)
     if coin is None:
         raise InvalidInput("this deposit is gone: it became zkBTC, or its owner took it back")
     # Operators would refuse even an honest peg-in of any other deposit.
@@ -293,10 +293,10 @@ async def _submit_theft_to_operators(
     """Ask each operator for its vote. If a quorum agrees, have the theft signed and published."""
     scope = session.scope()
     request = await session.request(assembled, thief)
-    transport = session.ranked(scope.keys)
+    transport = session.open_transport(scope.keys)
     asked_at = time.time()
     replies = await poll_operators(session, vote_frame(request), transport, len(scope.keys))
-    names = [session.file.name_of(key) for key in scope.keys]
+    names = [session.file.get_operator_name(key) for key in scope.keys]
     answers = dict.fromkeys(sorted(names), "")
     answers |= {names[rank]: rejection.rule for rank, rejection in replies.refusals.items()}
     answers |= dict.fromkeys((names[rank] for rank in replies.failed), SILENT)
@@ -312,7 +312,9 @@ async def _submit_theft_to_operators(
         await session.refresh()
         theft = replace(theft, effect=_describe_effect(session, thief, assembled))
     if first := next(iter(replies.refusals.values()), None):
-        why, got, expected = map(session.labels.named, (first.message, first.got, first.expected))
+        why, got, expected = map(
+            session.labels.replace_ids_with_names, (first.message, first.got, first.expected)
+        )
         theft = replace(theft, why=why, got=got, expected=expected)
     # The earlier time keeps a signed theft's own entry, with its signatures, the newest one.
     entry = replace(
@@ -343,7 +345,7 @@ def _describe_effect(session: Session, thief: Account, assembled: Assembled) -> 
     fee_text = f", and paid a fee of {format_amount(own_fee)}" if own_fee else ""
     gains = f"{thief.name} got {format_funds(+gained, labels) or 'nothing'}{fee_text}"
     effect = "; ".join(filter(None, (losses, gains))) + "."
-    verdict = session.ledger.verdict(tx.txid)
+    verdict = session.ledger.get_verdict(tx.txid)
     if verdict is not None and is_void(verdict) and assembled.spell and any(assembled.spell.outs):
         effect += (
             " Wallets check the rules too, and treat this transaction's tokens and states as void:"

@@ -45,7 +45,7 @@ async def spend_payment_twice(session: Session, account: Account, txid: Txid) ->
 
 
 async def _check_unconfirmed(session: Session, txid: Txid) -> None:
-    status = await session.fate(txid)
+    status = await session.fetch_tx_status(txid)
     if status.state == WAITING:
         return
     if status.state == CONFIRMED and not session.automine:
@@ -63,8 +63,8 @@ async def _fetch_plain_inputs(
 ) -> dict[OutPoint, TxOut]:
     """Return a payment's inputs that have no tokens. All inputs must be the wallet's own."""
     coins = {}
-    for txin in (await session.ledger.transaction(txid)).inputs:
-        parent = await session.ledger.transaction(txin.outpoint.txid)
+    for txin in (await session.ledger.fetch_transaction(txid)).inputs:
+        parent = await session.ledger.fetch_transaction(txin.outpoint.txid)
         output = parent.outputs[txin.outpoint.vout]
         if output.script != account.script:
             raise InvalidInput(

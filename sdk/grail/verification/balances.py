@@ -27,7 +27,7 @@ class SymbolicBalances:
         if not isinstance(key, Term):
             return self._amounts[key]
         self._check_has_table()
-        return Num(self._tables[OTHER_BALANCES].row((key,))[1])
+        return Num(self._tables[OTHER_BALANCES].get_row((key,))[1])
 
     def __setitem__(self, key: TokenKey, amount: Num) -> None:
         if not isinstance(key, Term):

@@ -60,7 +60,8 @@ def build_plain_step(
 ) -> invariant.Step:
     """Return a real step, at the height that the app saw."""
     states = (
-        state.at(state.height - step.late) if step.late else state for state in (was, outcome.state)
+        state.copy_at_height(state.height - step.late) if step.late else state
+        for state in (was, outcome.state)
     )
     before, after = map(chain.get_visible_state, states)
     return invariant.Step(chain, step, before, after, outcome)
@@ -165,7 +166,9 @@ def _run_sequence(proof: Induction, actions: Sequence[str]) -> tuple[list[TermCa
                 require_fact(t.rows_equal(tx.rows[name][1], [height]))
         require_fact(t.and_(*(t.equal(amount, t.ZERO) for amount in tx.collected.values())))
         limits = 0, *[MAX_UNITS] * len(chain.tokens), MAX_SATS
-        for limit, got in zip(limits, state.tables[GOT].row((tx.sender_term,))[1:], strict=True):
+        for limit, got in zip(
+            limits, state.tables[GOT].get_row((tx.sender_term,))[1:], strict=True
+        ):
             require_fact(t.at_most(t.integer(-limit), got))
     return calls, SymbolicStep(state, tx.was, height, tx.name, tx)
 

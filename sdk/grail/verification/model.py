@@ -145,7 +145,7 @@ class Model:
             else:
                 tables[key] = table.with_any_rows(f"{name}.{key}")
         holds = tuple(
-            tables[OTHER_BALANCES].row((key,))[1]
+            tables[OTHER_BALANCES].get_row((key,))[1]
             if isinstance(key, Term)
             else t.variable(name + suffix, AMOUNTS)
             for key, suffix in zip(self.token_keys, self._holds, strict=True)
@@ -164,7 +164,7 @@ class Model:
 
     def coin(self, state: SymbolicState, kind: int, serial: Terms) -> CoinRecord:
         """Return a guarded coin, which may not exist."""
-        row = state.tables[kind].row(serial)[1:]
+        row = state.tables[kind].get_row(serial)[1:]
         types = self.types[kind]
         fields = dict(zip(types, stored.split(types.values(), row), strict=True))
         return CoinRecord(kind, fields | {"serial": serial}, row[-len(self.zero_amounts) :])

@@ -72,7 +72,7 @@ class StateOnly(Modelled):
     def do_has_got(self, who: object) -> tuple[Num, ...]:
         table = self.now.tables[GOT]
         return _to_plain_numbers(
-            table.missing if who is None else table.row((make_id_term(Owner, who),))[1:]
+            table.missing if who is None else table.get_row((make_id_term(Owner, who),))[1:]
         )
 
 

@@ -181,7 +181,7 @@ class SymbolicTable:
         )
         return replace(self, columns=(has, *columns))
 
-    def row(self, key: Terms) -> Terms:
+    def get_row(self, key: Terms) -> Terms:
         """Return the row of a key."""
         row = tuple(column(*key) for column in self.columns) or (t.ZERO, *self.missing)
         for written_key, written_row in self.writes:
@@ -191,7 +191,7 @@ class SymbolicTable:
 
     def has(self, key: Terms) -> Term:
         """Return whether a key is there."""
-        return t.equal(self.row(key)[0], t.ONE)
+        return t.equal(self.get_row(key)[0], t.ONE)
 
     def put(self, key: Terms, cells: Sequence[Term] | None) -> SymbolicTable:
         """Return the table with a new row; or for None, without the key."""

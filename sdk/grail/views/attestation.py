@@ -113,7 +113,7 @@ async def fetch_attestation(session: Session, name: str) -> OperatorAttestation:
         )
     await session.refresh()
     await session.find_operators(if_due=True)
-    operator = session.file.operator(name)
+    operator = session.file.get_operator(name)
     nonce = secrets.token_bytes(NONCE_BYTES)
     document = await _request_document(session, operator, nonce)
 
@@ -127,7 +127,7 @@ async def fetch_attestation(session: Session, name: str) -> OperatorAttestation:
 
 async def _request_document(session: Session, operator: Operator, nonce: bytes) -> bytes:
     """Ask the operator's active replica. If it has several, wait for a failover."""
-    transport = session.ranked([operator.key])
+    transport = session.open_transport([operator.key])
     failover_timeout = TAKEOVER_SECONDS if len(operator.zones) > 1 else 0
     deadline = anyio.current_time() + failover_timeout
     while True:

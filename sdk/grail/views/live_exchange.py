@@ -45,6 +45,6 @@ class LiveExchange:
         """The current reserves in the smallest units. The key is a token or its name."""
         snapshot = self.take_snapshot()
         units: dict[str, int] = {}
-        for market in snapshot._market.each_pair():  # noqa: SLF001 -- it may have further tokens
+        for market in snapshot._market.list_pair_markets():  # noqa: SLF001 -- it may have further tokens
             units.update(zip(market.names, market.provider_reserves, strict=True))
         return Gets(units, snapshot.tokens)

@@ -158,8 +158,8 @@ async def probe_operators(session: Session) -> dict[str, bool]:
 async def record_operator_answers(session: Session, reachable: dict[str, bool]) -> None:
     """Fill in the result of `probe_operators`. A caller who cancels keeps the answers so far."""
     keys = session.context().roster.keys
-    transport = session.ranked(keys)
-    reachable.update(dict.fromkeys(sorted(map(session.file.name_of, keys)), False))
+    transport = session.open_transport(keys)
+    reachable.update(dict.fromkeys(sorted(map(session.file.get_operator_name, keys)), False))
 
     async def probe_operator(rank: int) -> None:
         try:
@@ -167,7 +167,7 @@ async def record_operator_answers(session: Session, reachable: dict[str, bool]) 
                 await transport.ask(rank, Frame(ROSTER_VIEW))
         except (GrailError, TimeoutError):
             return
-        reachable[session.file.name_of(keys[rank])] = True
+        reachable[session.file.get_operator_name(keys[rank])] = True
 
     async with anyio.create_task_group() as group:
         for rank in range(len(keys)):
@@ -187,7 +187,8 @@ async def fetch_operators(
     chain_roster = session.context().roster
     if members.keys() >= set(chain_roster.keys):  # all were asked just now
         reachable = {
-            session.file.name_of(key): member.in_step is not None for key, member in members.items()
+            session.file.get_operator_name(key): member.in_step is not None
+            for key, member in members.items()
         }
     else:
         reachable = await probe_operators(session)
@@ -196,8 +197,8 @@ async def fetch_operators(
     listed_zones = {operator.key: operator.zones for operator in session.file.operators}
 
     clusters = []
-    for key in sorted(chain_roster.keys, key=session.file.name_of):
-        name = session.file.name_of(key)
+    for key in sorted(chain_roster.keys, key=session.file.get_operator_name):
+        name = session.file.get_operator_name(key)
         member = members.get(key)
         answers = reachable.get(name, False)
         zones = member.seat.zones if member else listed_zones.get(key, ())
@@ -222,10 +223,10 @@ async def _fetch_reports(
     ranks = {
         key: rank
         for rank, key in enumerate(roster.keys)
-        if reachable.get(session.file.name_of(key))
+        if reachable.get(session.file.get_operator_name(key))
     }
     answers = await fetch_readiness(
-        session.ranked(roster.keys), ranks, session.limits.answer, with_heartbeats=False
+        session.open_transport(roster.keys), ranks, session.limits.answer, with_heartbeats=False
     )
     return answers.reports
 

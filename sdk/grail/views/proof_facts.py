@@ -99,8 +99,8 @@ async def proof_view(
     Raises `InvalidInput` if there is no proof, `SpellIncorrect` if the transaction breaks a rule.
     """
     await session.refresh()
-    await session.known(txid)  # raises for a transaction of another network
-    verdict = session.ledger.verdict(txid)
+    await session.fetch_transaction(txid)  # raises for a transaction of another network
+    verdict = session.ledger.get_verdict(txid)
     if verdict is not None and verdict.refusal is not None:
         raise verdict.refusal
     checked_tx = verdict.checked if verdict else None
@@ -134,7 +134,7 @@ async def proof_view(
     visible_facts = {
         label: values for label, values in facts.items() if not _is_uninformative(label, values)
     }
-    app_name = session.labels.show(checked_app.contract.token)
+    app_name = session.labels.format_token(checked_app.contract.token)
     if app_name == str(checked_app.contract.token) and coin_names:  # the app has no local name
         app_name = coin_names[0]
     place = f" in stage {stage_index}" if len(checked_tx.stages) > 1 else ""
@@ -203,7 +203,7 @@ class Words:
         self._terms = found.action.terms
         self._names = {
             contract.token.fe: self._format_token(contract.token)
-            for contract in session.ledger.contracts()
+            for contract in session.ledger.list_contracts()
         }
         self._names[found.contract.fe] = self._format_token(found.contract.token)
         self._names[fe(session.network.id)] = session.file.name
@@ -294,7 +294,7 @@ class Words:
 
     def _format_unit(self, ref: AppRef) -> str:
         decimals = {self._format_token(token): n for token, n in self._labels.decimals.items()}
-        return get_unit_label(Denominations(decimals).of(self._format_token_ref(ref)))
+        return get_unit_label(Denominations(decimals).get_denomination(self._format_token_ref(ref)))
 
     def _format_token_ref(self, ref: AppRef) -> str:
         if isinstance(ref, FieldRef):
@@ -308,7 +308,7 @@ class Words:
         return self._format_token((self._zkbtc if ref == ZKBTC else self._own).token)
 
     def _format_token(self, token: App) -> str:
-        label = self._labels.show(token)
+        label = self._labels.format_token(token)
         return label if "/" not in label else f"token {label[2:10]}..."
 
 

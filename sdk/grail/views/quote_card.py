@@ -20,7 +20,7 @@ MIN_CURVE_IMPACT = 0.05
 def render_quote(path: PathQuote, route: Route, fee: TradeFee, curve: Html) -> Iterator[Html]:
     """Yield the heading and the key figures of a trade on one exchange."""
     [hop] = path.hops
-    token_in, token_out = path.denominations.for_display(path.names).of_pair(*path.names)
+    token_in, token_out = path.denominations.select_for_display(path.names).get_pair(*path.names)
     note = card.prose("Nothing is sent until `wallet.swap(quote)`.")
     yield card.heading("Quote", card.badge(abbreviate_id(hop.market.name)), note=note)
     yield render_trade([(-route.amount_in, token_in), (route.amount_out, token_out)])
@@ -51,8 +51,8 @@ def compute_price_ratio(path: PathQuote) -> float | None:
     if hop.market.declared_price and next_market.declared_price:
         ratio = next_market.declared_price / hop.market.declared_price
         return ratio if hop.side else 1 / ratio
-    before = hop.market.rate(hop.side)
-    after = next_market.rate(hop.side)
+    before = hop.market.compute_rate(hop.side)
+    after = next_market.compute_rate(hop.side)
     # `then` does not move the apps that this one calls
     uses_own_reserve = fill.run.reserves[1 - hop.side] < hop.market.reserves[1 - hop.side]
     return float(before / after) if before and after and uses_own_reserve else None

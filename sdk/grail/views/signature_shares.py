@@ -93,8 +93,8 @@ async def signature_shares(session: Session, txid: Txid) -> SignatureShares:
     shares.
     """
     await session.refresh()
-    tx = await session.known(txid)
-    parents = [await session.known(txin.outpoint.txid) for txin in tx.inputs]
+    tx = await session.fetch_transaction(txid)
+    parents = [await session.fetch_transaction(txin.outpoint.txid) for txin in tx.inputs]
     prevouts = [
         parent.outputs[txin.outpoint.vout] for txin, parent in zip(tx.inputs, parents, strict=True)
     ]

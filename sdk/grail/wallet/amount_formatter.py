@@ -126,7 +126,7 @@ class AmountFormatter:
         """Return the formatter for an app whose tokens `collect_token_numbers` has listed."""
         tokens = {name: name_token(number) for name, number in token_numbers.items()}
         ids = [str(token.token) for token in tokens.values() if token is not None]
-        return cls(declarations, tokens, denominations.for_display(ids))
+        return cls(declarations, tokens, denominations.select_for_display(ids))
 
     def find_token(self, path: str, scopes: Scopes = ()) -> Denomination | None:
         """Return the token that is declared for a path; None if there is none, or it is unknown."""
@@ -169,7 +169,9 @@ class AmountFormatter:
         if not isinstance(name, TokenName):
             return None
         token_id = str(name.token)
-        decimals = self.denominations.of("zkBTC" if name == "zkBTC" else token_id).decimals
+        decimals = self.denominations.get_denomination(
+            "zkBTC" if name == "zkBTC" else token_id
+        ).decimals
         if name == token_id and not decimals:
             return None  # the bare number is right, and the id would fill the line
         return Denomination(str(name), decimals)

@@ -138,7 +138,7 @@ def suggest_amount(labels: Labels, number: object, assets: Collection[Asset]) ->
 
 
 def _suggest_scaled_amount(labels: Labels, number: object, assets: Iterable[Asset]) -> str:
-    names = [labels.show(token) for token in assets if token and token in labels.decimals]
+    names = [labels.format_token(token) for token in assets if token and token in labels.decimals]
     return suggest_token_amount(number, names[:MAX_LISTED_TOKENS]) if names else ""
 
 
@@ -201,8 +201,8 @@ def _resolve_base(labels: Labels, text: str, expected: App | None) -> tuple[App,
         if expected is None:
             _reject_token_pair(text)
         labels.check_decimals_known(expected)
-        return expected, BTC if expected == labels.zkbtc else labels.denomination(expected)
-    if not one.raw and labels.known(one.unit) == labels.zkbtc:
+        return expected, BTC if expected == labels.zkbtc else labels.get_denomination(expected)
+    if not one.raw and labels.get_known_app(one.unit) == labels.zkbtc:
         one = replace(one, raw=BTC.name)
     unit = _resolve_expected_unit(labels, one, None if expected is None else [expected])
     if unit.token is None:
@@ -221,7 +221,8 @@ def parse_pair_price(labels: Labels, text: str, base: App, quote: App) -> int:
     price = parse_price(labels, text, None if " per " in text else base)
     if price.base != base or price.quote not in (quote, None):
         raise InvalidInput(
-            f"got {text:.80}, expected {labels.show(quote)} per {labels.show(base)}",
+            f"got {text:.80}, "
+            f"expected {labels.format_token(quote)} per {labels.format_token(base)}",
             hint="convert the price to the expected tokens",
         )
     return price.value
@@ -229,19 +230,19 @@ def parse_pair_price(labels: Labels, text: str, base: App, quote: App) -> int:
 
 def make_price_scale(labels: Labels, base: Denomination, quote: Denomination) -> PriceScale:
     """Return the scale in which a declared price is shown, so that `parse_price` reads it back."""
-    is_btc_taken = labels.known(BTC.name) is not None
+    is_btc_taken = labels.get_known_app(BTC.name) is not None
     return PriceScale.from_declared_pair(base, quote, is_btc_taken=is_btc_taken)
 
 
 def _format_unit_name(labels: Labels, token: App) -> str:
-    return "bitcoin" if token == labels.zkbtc else labels.show(token)
+    return "bitcoin" if token == labels.zkbtc else labels.format_token(token)
 
 
 def _resolve_unit(labels: Labels, text: AmountText) -> _ResolvedUnit:
     word = text.unit.lower()
     if word == "btc":
         labels.read()  # another program may have given this name to a token
-    token = labels.known(text.unit)
+    token = labels.get_known_app(text.unit)
     if word in ("units", "unit") and not text.raw:
         if token in labels.decimals:
             raise InvalidInput(
@@ -267,12 +268,12 @@ def _resolve_unit(labels: Labels, text: AmountText) -> _ResolvedUnit:
         hint = f"zkBTC can be counted in BTC or in sats: write {spellings}"
         raise InvalidInput(f"{text} has two meanings", hint=hint)
     labels.check_decimals_known(token)
-    return _ResolvedUnit(token, labels.denomination(token))
+    return _ResolvedUnit(token, labels.get_denomination(token))
 
 
 def _find_token(labels: Labels, text: AmountText) -> App:
     try:
-        return labels.find(text.unit)
+        return labels.resolve_app(text.unit)
     except InvalidInput as exc:
         decimals = OTHER_BITCOIN_UNITS.get(text.unit.lower())
         if decimals is not None and not text.raw:

@@ -11,7 +11,7 @@ def find_payable_apps(ledger: Ledger) -> dict[bytes, Contract]:
     vks = {vk for vk, bundle in ledger.bundles.items() if bundle.receives}
     return {
         script: contract
-        for contract in (ledger.contracts() if vks else ())
+        for contract in (ledger.list_contracts() if vks else ())
         if contract.vk in vks
         for script in ledger.record.guarded(contract, ledger.network)
     }

@@ -87,7 +87,7 @@ def _iter_direct_members(
         for index, (name, type_) in enumerate(description.main_utxo.fields):
             if name in description.apps:
                 role = Role.MINTER if description.apps[name] == MINTER else Role.CALLEE
-                token = ledger.token(element(type_, main_utxo.charms[nft][1 + index]))
+                token = ledger.find_token(element(type_, main_utxo.charms[nft][1 + index]))
                 vk, contract = (None, None) if token is None else (token.vk, token.contract)
                 yield FamilyMember(role, (*parent.path, name), vk, contract, parent, index)
 

@@ -12,11 +12,11 @@ from grail.wallet.named_values import TokenName
 
 def iter_row_tokens(columns: Sequence[Column], rows: Iterable[Numbers]) -> Iterator[int]:
     """Yield the number of each token in these rows. Without a column for tokens, it reads none."""
-    if not any(leaf.type is TOKEN for column in columns for leaf in column.abi.leaves(None)):
+    if not any(leaf.type is TOKEN for column in columns for leaf in column.abi.iter_leaves(None)):
         return
     for row in rows:
         for column, number in zip(columns, row, strict=False):  # a removed entry has no value
-            for leaf in column.abi.leaves(number):
+            for leaf in column.abi.iter_leaves(number):
                 if leaf.type is TOKEN and leaf.number is not None:
                     yield leaf.number
 

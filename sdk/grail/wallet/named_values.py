@@ -186,7 +186,7 @@ class Gets(_ByName[int]):
         self._names: dict[str, str] = dict(units._names) if isinstance(units, Gets) else {}  # noqa: SLF001 -- the same class
         for name in self.keys() - self._names.values():
             is_id = "/" in name
-            if labels is not None and not is_id and (token := labels.known(name)):
+            if labels is not None and not is_id and (token := labels.get_known_app(name)):
                 self._names[str(token)] = name
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -202,14 +202,14 @@ class Gets(_ByName[int]):
         labels = self._labels
         token = extract_token(raw_key)
         if token is None and labels is not None and isinstance(raw_key, str):
-            token = labels.known(raw_key)
+            token = labels.get_known_app(raw_key)
         id_ = str(raw_key if token is None else token)
         if id_ in self._names:
             return self._names[id_]
         if token is None:
             return raw_key
         # the token may have got its name after these amounts were made
-        name = id_ if labels is None or self._has_exact_key(id_) else labels.show(token)
+        name = id_ if labels is None or self._has_exact_key(id_) else labels.format_token(token)
         belongs_to_another_token = name in self._names.values()
         return id_ if belongs_to_another_token else name
 

@@ -186,22 +186,22 @@ class CallAmounts:
         for name, type_ in method.types.items() if method else ():
             number = self.arguments.get(name)
             if isinstance(type_, Scalar) and isinstance(number, int):
-                yield from type_.leaves(number, name)
+                yield from type_.iter_leaves(number, name)
 
     def _iter_map_leaves(self) -> Iterator[Leaf]:
         for shape in self.description.maps:
             is_record = [column.name for column in shape.values] != ["value"]
             for column in shape.values:
                 path = join_path(shape.name, column.name) if is_record else shape.name
-                yield from column.abi.leaves(None, path)
+                yield from column.abi.iter_leaves(None, path)
 
 
 def _iter_coin_leaves(coin_class: CoinClass, fields: Iterable[int]) -> Iterator[Leaf]:
     columns = zip(dict(coin_class.fields), coin_class.lists, coin_class.types, fields, strict=False)
     for name, list_name, type_, number in columns:
-        yield from type_.leaves(number, name)
+        yield from type_.iter_leaves(number, name)
         if list_name:  # an item at an unknown position
-            yield from type_.leaves(None, list_name)
+            yield from type_.iter_leaves(None, list_name)
 
 
 def get_amount_hint(error: Unsatisfied) -> str:

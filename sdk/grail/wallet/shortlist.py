@@ -31,6 +31,6 @@ class Shortlist:
 
     def largest(self, ledger: Ledger) -> list[OutPoint]:
         """The largest listed coin that is still unspent; an empty list if there is none."""
-        while self._left and ledger.coin(self._left[-1]) is None:
+        while self._left and ledger.get_coin(self._left[-1]) is None:
             self._left.pop()
         return self._left[-1:]

@@ -43,7 +43,7 @@ def list_accepted_stages(ledger: Ledger, tx: Tx) -> tuple[TxStage, ...]:
 
 def find_stage(ledger: Ledger, txid: Txid, index: int) -> TxStage | None:
     """Return a stage of a transaction that the ledger has seen, such as that of a history's row."""
-    tx = ledger.ever_seen(txid)
+    tx = ledger.get_seen_tx(txid)
     stages = () if tx is None else list_stages(ledger, tx)
     return stages[index] if index < len(stages) else None
 
@@ -62,15 +62,15 @@ def list_made_coins(stage: TxStage) -> list[Coin]:
 
 
 def _is_accepted(ledger: Ledger, txid: Txid) -> bool:
-    verdict = ledger.verdict(txid)
+    verdict = ledger.get_verdict(txid)
     return verdict is not None and bool(verdict.checked or verdict.signed)
 
 
 def _find_prevout(ledger: Ledger, outpoint: OutPoint) -> Prevout:
-    parent = ledger.ever_seen(outpoint.txid)
+    parent = ledger.get_seen_tx(outpoint.txid)
     if parent is None or outpoint.vout >= len(parent.outputs):
         return _UNKNOWN_COIN
     output = parent.outputs[outpoint.vout]
-    verdict = ledger.verdict(outpoint.txid)
+    verdict = ledger.get_verdict(outpoint.txid)
     charms = None if verdict is None else verdict.charms[outpoint.vout]
     return Prevout(output.sats, output.script, charms or {})

@@ -102,9 +102,9 @@ class Reader:
         """Return the unit in which the reader's view counts the token with this name."""
         tokens = self.labels.denominations if self.labels else NO_DECIMALS
         if token != "zkBTC" or not self.in_btc:  # noqa: S105 -- not a password
-            return abbreviate_token(tokens.of(token))
-        is_name_taken = self.labels and self.labels.known(BTC.name)
-        return tokens.with_btc().of(token) if is_name_taken else BTC
+            return abbreviate_token(tokens.get_denomination(token))
+        is_name_taken = self.labels and self.labels.get_known_app(BTC.name)
+        return tokens.with_btc().get_denomination(token) if is_name_taken else BTC
 
     def format_amount(self, units: int | str, token: str) -> str:
         """Format smallest units as the reader's view counts them."""
@@ -114,7 +114,9 @@ class Reader:
         """Format the tokens and the spendable sats of some coins."""
         assert self.labels is not None
         balance = Balance.of(coins)
-        amounts = {self.labels.show(token): units for token, units in balance.tokens.items()}
+        amounts = {
+            self.labels.format_token(token): units for token, units in balance.tokens.items()
+        }
         amounts["sats"] = balance.sats
         return " and ".join(self.format_amount(n, token) for token, n in amounts.items() if n)
 

@@ -84,7 +84,7 @@ def _module() -> EmulatedModule:
     from adversaries.forged_documents import PCRS
     from scenarios.link_world import AUTHORITY
 
-    return EmulatedModule.draw(AUTHORITY, PCRS)
+    return EmulatedModule.generate(AUTHORITY, PCRS)
 
 
 def named(raw: bytes) -> None:

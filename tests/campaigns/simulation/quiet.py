@@ -133,7 +133,9 @@ def papers(configuration: str, machine: int, *, changed: bool = False) -> Papers
         **(CHANGED if changed else PCRS),
         pcr.CONFIGURATION: pcr.measured(configuration.encode()),
     }
-    made = EmulatedModule.draw(AUTHORITY, pcrs, clock=lambda: BEGUN + timedelta(seconds=seconds()))
+    made = EmulatedModule.generate(
+        AUTHORITY, pcrs, clock=lambda: BEGUN + timedelta(seconds=seconds())
+    )
     made.locked.add(pcr.CONFIGURATION)
     module = Module(made.answer)
     found = attested(module.document(None, None, None), Root.from_pem(AUTHORITY.root_pem))

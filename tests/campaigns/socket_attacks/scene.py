@@ -140,7 +140,7 @@ class Scene(World):
 
     def guard(self, contract: Contract) -> bytes:
         """The contract's guarded script."""
-        return self.context.guard(contract).script_pubkey
+        return self.context.get_guarded_address(contract).script_pubkey
 
     def enclave_of(self, index: int = 0, **changes: Any) -> Enclave:
         """An enclave that is ready, of operators who agreed on another configuration."""

@@ -178,7 +178,7 @@ def counterfeit_units_with_a_forged_anchor(scene: Scene) -> SigningRequest:
     charms = {scene.zkbtc.token: 1_000_000}
     built = Heist(scene, [source], [(1_000, MALLORY.script, charms)]).assembled()
     tx = built.tx.with_witness(0, (bytes(64),))
-    looks = TxOut(source.sats, scene.context.guard(scene.zkbtc).script_pubkey)
+    looks = TxOut(source.sats, scene.context.get_guarded_address(scene.zkbtc).script_pubkey)
     scene.confirm(tx)
     request = cashed(scene, scene.coin(tx, 0, charms)).request()
     shown = tuple(

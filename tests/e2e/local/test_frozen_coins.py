@@ -56,7 +56,7 @@ class Scene:
         """The signing request of a peg-out. The operators have not seen it."""
         session, context = self.session, self.call(self.session.refresh)
         purse = Purse([c for c in session.usable(wallet.script) if c.charms], wallet.script, rate)
-        app, vault = session.apps.zkbtc, session.vault()
+        app, vault = session.apps.zkbtc, session.list_vault_coins()
         draft = draft_peg_out(context, app, vault, purse, burn=burn, pay_to=wallet.script)
         return self.call(session.request, draft.prove(), wallet.inner.account)
 
@@ -77,7 +77,7 @@ class Scene:
 
     @property
     def hosts(self) -> Transport:
-        return self.session.ranked(self.session.scope().keys)
+        return self.session.open_transport(self.session.scope().keys)
 
     @property
     def enclaves(self) -> Transport:
@@ -114,7 +114,7 @@ class Scene:
 
     def mine_only(self, *txs: Tx) -> None:
         raws = [tx.serialize().hex() for tx in txs]
-        self.node.call("generateblock", f"raw({self.session.faucet().script.hex()})", raws)
+        self.node.call("generateblock", f"raw({self.session.load_faucet().script.hex()})", raws)
 
     def restart(self, *names: str) -> None:
         """Restart these parts, or else all hosts."""
@@ -238,7 +238,7 @@ def test_S26_an_uncompressed_key_locks_nothing(scene: Scene) -> None:
     outputs = TxOut(5_000, key.script), TxOut(own.sats - 6_000, scene.mallory.script)
     funding = Tx(2, (TxIn(own.outpoint),), outputs, 0)
     scene.mine_only(funding := scene.mallory.inner.account.sign(funding, [own.output], 0))
-    context, (vault,) = scene.call(session.refresh), session.vault()
+    context, (vault,) = scene.call(session.refresh), session.list_vault_coins()
     draft = Draft(context)
     draft.spend_guarded(context.zkbtc, vault)
     draft.spend(Coin(funding.outpoint(0), outputs[0], {}))

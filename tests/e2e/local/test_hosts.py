@@ -28,7 +28,7 @@ def test_S17_a_user_who_keeps_his_signatures_is_not_waited_for(net: Connection) 
     net.mine(6)
     session, call = net.session, net.portal.call
     call(session.refresh)
-    coin = session.ledger.coin(pending.coin.outpoint)
+    coin = session.ledger.get_coin(pending.coin.outpoint)
     assert coin is not None
     context, app = session.context(), session.apps.zkbtc
     proven = draft_peg_in(context, app, pending.deposit, coin, session.rate).prove()
@@ -54,7 +54,7 @@ def test_S23_a_user_who_double_spends_freezes_the_vault_for_one_block(net: Conne
             wallet.peg_in(waiting)
         net.mine()
     call(session.refresh)
-    vault = [next(coin for coin in session.vault() if coin.height is not None)]
+    vault = [next(coin for coin in session.list_vault_coins() if coin.height is not None)]
 
     def asked(wallet: Wallet) -> tuple[Coin, bytes, Assembled]:
         held = next(coin for coin in session.usable(wallet.script) if token in coin.charms)
@@ -73,7 +73,7 @@ def test_S23_a_user_who_double_spends_freezes_the_vault_for_one_block(net: Conne
     signed = call(session.sign, first)
     assert len(signed.signers) == QUORUM
     signer = next(key for key in signed.signers if key in session.scope().keys)
-    reply = call(session.ranked([signer]).ask, 0, frames.vote_frame(second))
+    reply = call(session.open_transport([signer]).ask, 0, frames.vote_frame(second))
     assert reply.refusal is not None  # the vault's output is mallory's by decision
     assert reply.refusal.rule in {"OutpointTaken", "RivalVoted"}
     # A miner takes it, though the hosts may have sent what was decided by now.

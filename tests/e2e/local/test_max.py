@@ -168,7 +168,7 @@ def test_a_rebuild_after_a_new_block_searches_again(net, app, bob, monkeypatch):
 
     async def sign_too_late(session, *arguments):
         monkeypatch.setattr(steps, "sign_transaction", sign)
-        await session.node.generatetoaddress(20, net.session.faucet().address)
+        await session.node.generatetoaddress(20, net.session.load_faucet().address)
         return await sign(session, *arguments)
 
     monkeypatch.setattr(steps, "sign_transaction", sign_too_late)

@@ -81,7 +81,10 @@ def test_a_host_that_shows_only_the_rival_hides_no_later_swap(waiting):
         return codec.encode(raws if operator else raws[:1])
 
     hosts, scope = SimpleNamespace(post=post), SimpleNamespace(spare=1, keys=())
-    with wallets_miss(net, swaps) as line, patch.object(net.session, "ranked", lambda _: hosts):
+    with (
+        wallets_miss(net, swaps) as line,
+        patch.object(net.session, "open_transport", lambda _: hosts),
+    ):
         call(signing._fetch_conflicting_tx, net.session, scope, report, str(swaps[0]))
     assert not line.missed
 

@@ -64,7 +64,7 @@ def front_run(net, mallory, monkeypatch):
 
 
 def mine_block(net, node, transactions):
-    node.call("generateblock", f"raw({net.session.faucet().script.hex()})", transactions)
+    node.call("generateblock", f"raw({net.session.load_faucet().script.hex()})", transactions)
 
 
 def test_a_miner_can_leave_out_later_swaps_but_cannot_reorder_them(net, node, bob, mallory):

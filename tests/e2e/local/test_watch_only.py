@@ -162,7 +162,7 @@ def bump_fee(prepared, **changes):
 
 def assert_nothing_pending(net, wallet):
     assert not net.session.outbox.find_pending(wallet.script)
-    assert not net.session.outbox.locks.locked()
+    assert not net.session.outbox.locks.read_locked_coins()
 
 
 # ---- what a watch-only wallet can do
@@ -868,7 +868,7 @@ def test_X4_give_up_revokes_the_psbts_of_a_wallet_that_has_too_many(net, carol, 
 def test_X4_a_psbts_file_that_cannot_be_read_is_never_ignored(net, carol, content, error):
     carol.prepare.pay(5_000, "bob")
     store = net.session.store
-    [name] = (f"unfinished/{n}" for n in store.names("unfinished") if n.endswith(".psbt"))
+    [name] = (f"unfinished/{n}" for n in store.list_names("unfinished") if n.endswith(".psbt"))
     store.write(name, content)
     try:
         with pytest.raises(error):

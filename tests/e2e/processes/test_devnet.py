@@ -88,12 +88,12 @@ def test_up_status_and_down_from_the_shell() -> None:
         assert "running already" in again.stderr
         assert told("devnet", "status")["processes"] == 35
 
-        processes = ProcessBackend.attach(find().folder).processes()
+        processes = ProcessBackend.attach(find().folder).list_processes()
         assert "ready" in told("devnet", "logs", "operator-01")["lines"][1]
         mined = told("devnet", "mine", "3")
         assert mined["height"] == status["node"]["height"] + 3
         assert told("devnet", "faucet", ALICE.address, "250000")["sats"] == 250_000
-        killed = ProcessBackend.attach(find().folder).named("operator-02")
+        killed = ProcessBackend.attach(find().folder).find_processes("operator-02")
         assert grail("devnet", "kill", "operator-02").returncode == 0
         until(lambda: not any(Path(f"/proc/{p.pid}").exists() for p in killed), "a zombie stays")
         assert grail("devnet", "pause", "operator-03").returncode == 0
@@ -134,9 +134,9 @@ def daemon() -> Iterator[StateFolder]:
 
 
 def test_D18_kill_9_of_the_manager_leaves_nothing_within_5_s(daemon) -> None:
-    processes = ProcessBackend.attach(daemon.path).processes()
+    processes = ProcessBackend.attach(daemon.path).list_processes()
     assert len(alive(processes)) == len(processes) == 7
-    manager = daemon.manager()
+    manager = daemon.find_manager()
     assert manager is not None
     os.kill(manager.pid, signal.SIGKILL)
     wait_until_gone(processes, 5)
@@ -151,12 +151,12 @@ def test_D18_kill_9_of_the_manager_leaves_nothing_within_5_s(daemon) -> None:
 
 def test_D18_kill_9_while_operators_are_paused_leaves_nothing(daemon) -> None:
     backend = ProcessBackend.attach(daemon.path)
-    for process in backend.processes():
+    for process in backend.list_processes():
         backend.pause(process.name)
-    manager = daemon.manager()
+    manager = daemon.find_manager()
     assert manager is not None
     os.kill(manager.pid, signal.SIGKILL)
-    wait_until_gone(backend.processes(), 5)
+    wait_until_gone(backend.list_processes(), 5)
     assert grail("devnet", "down").returncode == 0
     assert left_behind() == []
 
@@ -174,7 +174,7 @@ def test_ctrl_c_while_it_starts_leaves_nothing() -> None:
     for line in command.stderr:
         if "2 operators" in line:  # they are being started
             break
-    processes = ProcessBackend.attach(get_networks_root() / "default").processes()
+    processes = ProcessBackend.attach(get_networks_root() / "default").list_processes()
     assert alive(processes)
     command.send_signal(signal.SIGINT)
     said = command.stderr.read()
@@ -191,8 +191,8 @@ def test_a_machine_that_is_shut_down_ends_a_network_and_deletes_no_wallet(daemon
     del node
     with Devnet.attach() as net, connect(net.file, progress=False) as client:
         address = client.wallet("alice").address
-    processes = ProcessBackend.attach(daemon.path).processes()
-    manager = daemon.manager()
+    processes = ProcessBackend.attach(daemon.path).list_processes()
+    manager = daemon.find_manager()
     assert manager is not None
     os.kill(manager.pid, signal.SIGTERM)  # as a shutdown sends to all
     wait_until_gone(processes)
@@ -206,8 +206,8 @@ def test_a_machine_that_is_shut_down_ends_a_network_and_deletes_no_wallet(daemon
 
 def test_a_network_whose_folder_was_removed_ends_itself(daemon) -> None:
     """Else nothing could end it: every command finds a network by its folder."""
-    processes = ProcessBackend.attach(daemon.path).processes()
-    manager = daemon.manager()
+    processes = ProcessBackend.attach(daemon.path).list_processes()
+    manager = daemon.find_manager()
     assert manager is not None
     while daemon.path.exists():  # a host may write a file meanwhile
         shutil.rmtree(daemon.path, ignore_errors=True)
@@ -216,7 +216,7 @@ def test_a_network_whose_folder_was_removed_ends_itself(daemon) -> None:
         time.sleep(0.01)
     # A process may make the folder again before it ends. The next start clears such a folder.
     assert left_behind() in ([], [daemon.path])
-    assert daemon.manager() is None
+    assert daemon.find_manager() is None
     assert not (daemon.path / "network.json").exists()
 
 

@@ -176,7 +176,7 @@ def test_a_devnet_stays_its_programs_own_after_ctrl_c_in_a_revert(net, monkeypat
         net.mine()
     assert "net.revert" in caught.value.hint
     net.revert(before)
-    assert (net.height, devnet.folder.manager().pid) == (before.height, os.getpid())
+    assert (net.height, devnet.folder.find_manager().pid) == (before.height, os.getpid())
     interrupt_revert()
     devnet.down()
     assert not devnet.folder.path.exists()

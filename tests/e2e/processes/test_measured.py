@@ -105,7 +105,7 @@ def test_A13_every_module_holds_what_was_measured(net: Devnet) -> None:
     verifier = Verifier(policy)
     names = set()
     for operator in net.file.operators:
-        module = Module.at(net.folder.module_socket(operator.name))
+        module = Module.at(net.folder.get_module_socket_path(operator.name))
         nonce = verifier.nonce()
         found = verifier.check(module.document(nonce, None, None), nonce)
         assert found.kind == EMULATED
@@ -115,7 +115,7 @@ def test_A13_every_module_holds_what_was_measured(net: Devnet) -> None:
 
 
 def test_the_command_verifies_a_document_under_the_devnets_root(net: Devnet, tmp_path) -> None:
-    module = Module.at(net.folder.module_socket("operator-02"))
+    module = Module.at(net.folder.get_module_socket_path("operator-02"))
     (tmp_path / "document.cbor").write_bytes(module.document(None, None, None))
     code = "from grail.cli import main; main()"
     command = [sys.executable, "-c", code, "attest", "verify", str(tmp_path / "document.cbor")]
@@ -132,7 +132,7 @@ def test_the_command_verifies_a_document_under_the_devnets_root(net: Devnet, tmp
         assert said["pcrs"]["0"] == net.policy().measurements[0].pcrs[0].hex()
     # Another devnet's root has the same name and another key; AWS's lies beside the repository.
     other = tmp_path / "other.pem"
-    other.write_bytes(Authority.draw(read_system_clock()).root_pem)
+    other.write_bytes(Authority.generate(read_system_clock()).root_pem)
     for root in (other, *SHARED.glob("aws_nitro_root_g1.pem")):
         for options in ((), ("--allow-debug",), ("--json",)):
             done = verify(root, *options)
@@ -160,7 +160,7 @@ def test_A16_another_networks_configuration_is_not_let_in(net: Devnet) -> None:
     other = Measurement({**policy.measurements[0].pcrs, CONFIGURATION: measured(b"{}")})
     verifier = Verifier(Policy(policy.root, (other,)))
     nonce = verifier.nonce()
-    module = Module.at(net.folder.module_socket("operator-01"))
+    module = Module.at(net.folder.get_module_socket_path("operator-01"))
     with pytest.raises(AttestationInvalid, match="PCR16"):
         verifier.check(module.document(nonce, None, None), nonce)
 

@@ -194,7 +194,7 @@ def test_a_pruned_node_is_named_as_unfit(node: NodeSync) -> None:
     network = Network(REGTEST, OutPoint(Txid(bytes(32)), 0))
     ledger = Ledger(node.inner, network, Contract(bytes(32), bytes(32)), [])
     with pytest.raises(NodeUnfit, match="it has deleted old blocks"):
-        node.portal.call(ledger.follow)
+        node.portal.call(ledger.follow_node)
 
 
 def test_psbts_of_the_node_are_read(node: NodeSync) -> None:

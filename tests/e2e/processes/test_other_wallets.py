@@ -88,7 +88,7 @@ def test_D27_a_light_client_syncs_as_a_peer_on_loopback(net, peer_port):
     wallet = BdkWallet()
     bdk = wallet.bdk
     net.revert(net.snapshot())  # the restarted node keeps its port
-    [node] = net.network.backend.named(PROCESS)
+    [node] = net.network.backend.find_processes(PROCESS)
     sockets = psutil.Process(node.pid).net_connections()
     listening = {tuple(each.laddr) for each in sockets if each.status == psutil.CONN_LISTEN}
     rpc_port = int(net.network.file.node_url.rpartition(":")[2])

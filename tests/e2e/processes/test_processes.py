@@ -50,31 +50,31 @@ def state(pid: int) -> str:
 
 def test_start_names_processes_and_stop_ends_them(backend) -> None:
     backend.start("operator-01", {"enclave": SLEEP, "host": SLEEP})
-    names = [process.name for process in backend.processes()]
+    names = [process.name for process in backend.list_processes()]
     assert names == ["operator-01/enclave", "operator-01/host"]
-    assert all(process.alive for process in backend.processes())
+    assert all(process.alive for process in backend.list_processes())
     backend.stop()
-    assert not any(process.alive for process in backend.processes())
+    assert not any(process.alive for process in backend.list_processes())
 
 
 def test_stop_kills_what_ignores_term(backend, monkeypatch) -> None:
     backend.start("a", {"a": STUBBORN})
-    wait_until("the trap", lambda: "ready" in backend.logs("a"))
+    wait_until("the trap", lambda: "ready" in backend.read_logs("a"))
     monkeypatch.setattr("grail_devnet.backend.processes.TERM_SECONDS", 0.2)
     backend.stop(["a"])
-    assert backend.exit_code("a/a") == -signal.SIGKILL
+    assert backend.get_exit_code("a/a") == -signal.SIGKILL
 
 
 def test_stop_ends_a_paused_node_in_good_order(backend) -> None:
     backend.start("a", {"a": SLEEP})
     backend.pause("a")
     backend.stop(["a"])
-    assert backend.exit_code("a/a") == -signal.SIGTERM
+    assert backend.get_exit_code("a/a") == -signal.SIGTERM
 
 
 def test_pause_cut_resume(backend) -> None:
     backend.start("a", {"enclave": SLEEP, "host": SLEEP})
-    enclave, host = backend.processes()
+    enclave, host = backend.list_processes()
     backend.cut("a")
     assert state(host.pid) == "T"
     assert state(enclave.pid) != "T"
@@ -89,7 +89,7 @@ def test_pause_cut_resume(backend) -> None:
 def test_kill_of_one_process_leaves_its_neighbour(backend) -> None:
     backend.start("a", {"enclave": SLEEP, "host": SLEEP})
     backend.kill("a/enclave")
-    assert [process.alive for process in backend.processes()] == [False, True]
+    assert [process.alive for process in backend.list_processes()] == [False, True]
     with pytest.raises(Unavailable, match="a/enclave is not running"):
         backend.pause("a/enclave")
 
@@ -111,7 +111,7 @@ def test_another_process_attaches_by_the_state_folder(backend, tmp_path) -> None
     backend.start("a", {"a": SLEEP})
     other = ProcessBackend.attach(tmp_path)
     other.kill("a")
-    assert not backend.processes()[0].alive
+    assert not backend.list_processes()[0].alive
     other.close()
 
 
@@ -119,7 +119,7 @@ def test_another_process_attaches_by_the_state_folder(backend, tmp_path) -> None
 def test_a_damaged_list_is_none(tmp_path, text) -> None:
     """So that `up`, `down` and `salvage` work without it."""
     (tmp_path / PROCESSES_FILE).write_text(text)
-    assert ProcessBackend.attach(tmp_path).processes() == []
+    assert ProcessBackend.attach(tmp_path).list_processes() == []
 
 
 def test_D12_a_recycled_pid_is_left_alone(tmp_path) -> None:
@@ -167,11 +167,11 @@ time.sleep(600)
     assert owner.stdout is not None
     assert owner.stdout.readline() == b"up\n"
     listed = ProcessBackend.attach(tmp_path)
-    assert [process.alive for process in listed.processes()] == [True] * 10
+    assert [process.alive for process in listed.list_processes()] == [True] * 10
     owner.kill()
     owner.wait()
     owner.stdout.close()
-    wait_until("all to end", lambda: not any(p.alive for p in listed.processes()), 5)
+    wait_until("all to end", lambda: not any(p.alive for p in listed.list_processes()), 5)
     listed.close()
 
 
@@ -199,25 +199,25 @@ def test_D10_children_see_no_secret_of_the_environment(backend, monkeypatch) -> 
 
 
 def pid(backend: ProcessBackend) -> int:
-    return backend.processes()[0].pid
+    return backend.list_processes()[0].pid
 
 
 def test_D21_terminal_escapes_in_logs_are_made_visible(backend) -> None:
     backend.start("a", {"a": ["printf", "red \\033[31mtext\\n"]})
-    wait_until("the text", lambda: "text" in backend.logs("a"))
-    assert backend.logs("a") == "red \\x1b[31mtext"
+    wait_until("the text", lambda: "text" in backend.read_logs("a"))
+    assert backend.read_logs("a") == "red \\x1b[31mtext"
     assert inert("plain\ttext ü") == "plain\ttext ü"
 
 
 def test_a_command_that_is_missing_says_so_in_the_log(backend) -> None:
     backend.start("a", {"a": ["/nonexistent/command"]})
-    wait_until("its end", lambda: backend.exit_code("a/a") is not None)
-    assert "not found" in backend.logs("a")
+    wait_until("its end", lambda: backend.get_exit_code("a/a") is not None)
+    assert "not found" in backend.read_logs("a")
 
 
 def test_memory_is_reported(backend) -> None:
     backend.start("a", {"a": SLEEP})
-    assert 0 < backend.processes()[0].memory < 50_000_000
+    assert 0 < backend.list_processes()[0].memory < 50_000_000
 
 
 # Hosts come from a process that has read their code.
@@ -233,39 +233,39 @@ def never_read(folder: Path) -> Path:
 def test_a_host_has_its_own_log_and_its_own_end(backend, tmp_path) -> None:
     backend.start("a", {"host": Hosted(("--config", str(tmp_path / "none")))})
     backend.start("b", {"host": Hosted(("--config", str(never_read(tmp_path))))})
-    wait_until("its end", lambda: backend.exit_code("a/host") is not None)
-    assert backend.exit_code("a/host") == 2
-    assert backend.logs("a").partition(" ")[2].startswith("grail_host: ")  # after the time
-    assert (backend.exit_code("b/host"), backend.logs("b")) == (None, "")
-    assert backend.named("b")[0].alive
+    wait_until("its end", lambda: backend.get_exit_code("a/host") is not None)
+    assert backend.get_exit_code("a/host") == 2
+    assert backend.read_logs("a").partition(" ")[2].startswith("grail_host: ")  # after the time
+    assert (backend.get_exit_code("b/host"), backend.read_logs("b")) == (None, "")
+    assert backend.find_processes("b")[0].alive
     with pytest.raises(InvalidInput, match="is running already"):
         backend.start_again("b/host")
     backend.start_again("a/host")
-    wait_until("its end", lambda: backend.exit_code("a/host") == 2)
-    assert backend.logs("a").count("grail_host: ") == 2
+    wait_until("its end", lambda: backend.get_exit_code("a/host") == 2)
+    assert backend.read_logs("a").count("grail_host: ") == 2
 
 
 def test_a_stop_ends_hosts_and_then_what_they_came_from(backend, tmp_path) -> None:
     backend.start("a", {"host": Hosted(("--config", str(never_read(tmp_path))))})
     backend.stop()
-    assert backend.exit_code("a/host") == -signal.SIGTERM
-    assert backend.exit_code("fork-server/fork-server") is not None
+    assert backend.get_exit_code("a/host") == -signal.SIGTERM
+    assert backend.get_exit_code("fork-server/fork-server") is not None
 
 
 def test_D18_hosts_end_with_what_they_came_from_and_another_begins(backend, tmp_path) -> None:
     backend.start("a", {"host": Hosted(("--config", str(never_read(tmp_path))))})
-    (host,) = backend.named("a")
+    (host,) = backend.find_processes("a")
     backend.kill("fork-server")
     wait_until("the host's end", lambda: not host.alive)
-    assert backend.exit_code("a/host") == -signal.SIGKILL
+    assert backend.get_exit_code("a/host") == -signal.SIGKILL
     backend.start_again("a/host")
-    assert backend.named("a")[0].alive
-    assert backend.named("fork-server")[0].alive
+    assert backend.find_processes("a")[0].alive
+    assert backend.find_processes("fork-server")[0].alive
 
 
 def test_D10_hosts_see_no_secret_of_the_environment(backend, tmp_path, monkeypatch) -> None:
     monkeypatch.setenv("SOME_TOKEN", "swordfish")
     backend.start("a", {"host": Hosted(("--config", str(never_read(tmp_path))))})
-    environment = Path(f"/proc/{backend.named('a')[0].pid}/environ").read_bytes()
+    environment = Path(f"/proc/{backend.find_processes('a')[0].pid}/environ").read_bytes()
     assert b"swordfish" not in environment
     assert b"PATH=" in environment

@@ -23,7 +23,7 @@ pytestmark = [pytest.mark.devnet, pytest.mark.usefixtures("state")]
 
 def sealed(net: Devnet, operator: str) -> tuple[bytes, dict[bytes, bytes]]:
     """The data key of an operator's store, and its records."""
-    store = open_store(str(net.folder.store(operator)), durable=False)
+    store = open_store(str(net.folder.get_store_path(operator)), durable=False)
     rows = dict(store.read_page(b"", MAX_SEALED))
     store.close()
     network, known = net.configuration.network.id, SealedKey.parse(rows[KEY])

@@ -71,7 +71,7 @@ def _pool_facts(action: str) -> tuple[int, ...]:
     facts |= {Fact(Name.HEIGHT, ()): 5, Fact(Name.FRESH, ()): 1}
     if action == "deploy":
         facts |= {Fact(Name.STATE, (OUT, 0, 0, 3 + i)): n for i, n in enumerate((1, 2, 30))}
-    outcome = app.method(action).follow(facts, GIVEN[action])
+    outcome = app.get_method(action).follow(facts, GIVEN[action])
     held = 0 if action == "deploy" else 50_000
     facts |= {Fact(Name.SUPPLY, (0, "t")): held, Fact(Name.SUPPLY, (1, "t")): held + outcome.minted}
     return tuple(transaction(app, outcome, facts))

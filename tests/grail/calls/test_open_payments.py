@@ -17,7 +17,7 @@ def net(monkeypatch):
 
 def test_a_call_closes_its_record_before_it_returns(net):
     net.wallet("alice").pay(10_000, net.wallet("bob"))
-    assert net.session.store.names(UNFINISHED) == []
+    assert net.session.store.list_names(UNFINISHED) == []
 
 
 def test_ctrl_c_after_the_record_is_closed_reopens_it(net, monkeypatch):
@@ -32,7 +32,7 @@ def test_ctrl_c_after_the_record_is_closed_reopens_it(net, monkeypatch):
         patches.setattr(Outbox, "acknowledge", interrupt)
         with pytest.raises(KeyboardInterrupt):
             alice.pay(10_000, bob)
-    assert len(net.session.store.names(UNFINISHED)) == 1
+    assert len(net.session.store.list_names(UNFINISHED)) == 1
     assert [alice.pay(10_000, bob).earlier for _ in range(2)] == [True, False]
     net.mine()
     assert bob.balance().sats - before == 20_000

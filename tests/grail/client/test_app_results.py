@@ -161,7 +161,7 @@ def test_a_comparison_that_no_path_uses_is_still_refused() -> None:
             both = x < 5, x
             self.n = both[1]
 
-    assert len(describe(Either).method("act").paths) == 2
+    assert len(describe(Either).get_method("act").paths) == 2
     with pytest.raises(InvalidInput, match=r"^test_app_results.py:\d+: .* never used"):
         describe(Forgets)
 

@@ -101,7 +101,7 @@ def overtake(w: SimpleNamespace, to: pytest.MonkeyPatch, app: Any, name: str, *g
     async def late(*args: Any, **more: Any) -> Any:
         if not met:
             met.append(True)
-            wish = app.reader.read(app.description.method(name), given, {})
+            wish = app.reader.read(app.description.get_method(name), given, {})
             await app.use(w.alice.inner, name, wish, fee_limit=None, slippage=0)
         return await real(*args, **more)
 

@@ -22,7 +22,9 @@ def test_R14_a_deposit_outlives_a_change_of_operators() -> None:
     coin = Coin(OutPoint(Txid(bytes(32)), 0), TxOut(300_000, paid.script), {}, height=400)
     coins = {paid.script: [coin]}
     ledger = SimpleNamespace(
-        height=420, coins=lambda to: coins.get(to, []), find_scripts_after_coins=lambda _: set()
+        height=420,
+        list_coins=lambda to: coins.get(to, []),
+        find_scripts_after_coins=lambda _: set(),
     )
     now = Context(NETWORK, SECOND, 420, BUNDLES)
     (shown,) = Terms(MemoryStore(), "alice").pending(now, ALICE, ledger)  # type: ignore[arg-type]

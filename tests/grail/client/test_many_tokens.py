@@ -136,7 +136,7 @@ def test_a_call_that_can_wait_for_a_block_frees_its_token_itself(net, stuck, mon
         assert "paid" not in refusal.value.hint
         net.mine()
         assert stuck.swap("AB", "A", 100).amount_out == 99
-    monkeypatch.setattr(net.network.line, "automine", net.session.faucet().script)
+    monkeypatch.setattr(net.network.line, "automine", net.session.load_faucet().script)
     monkeypatch.setattr(net.session, "automine", True)
     assert stuck.swap("AB", "A", 100).gets == {"A": -100, "B": 99}
 

@@ -88,8 +88,8 @@ def test_max_leaves_no_zkbtc_and_costs_what_its_preview_says(net):
     assert (len(receipt.parts), receipt.fee) == (preview.transactions, preview.fee)
     assert preview.transactions == 3
     assert bob.balance("sats") - before == preview.sats
-    assert (alice.balance(net.zkbtc), net.session.vault()) == (0, [])
-    assert net.session.store.names(UNFINISHED) == []
+    assert (alice.balance(net.zkbtc), net.session.list_vault_coins()) == (0, [])
+    assert net.session.store.list_names(UNFINISHED) == []
     assert all(
         str(each) and each._repr_html_() and json.dumps(each.as_dict())
         for each in (preview, receipt)
@@ -133,7 +133,7 @@ def test_nothing_is_paid_if_a_later_part_would_fail(net):
     held = alice.balance(net.zkbtc)
     with pytest.raises(InsufficientFunds):
         alice.peg_out(held + 1_000)
-    assert len(net.session.vault()) == DEPOSITS
+    assert len(net.session.list_vault_coins()) == DEPOSITS
 
 
 def test_parts_beyond_a_blocks_limit_wait_for_the_next(net, monkeypatch):
@@ -204,8 +204,10 @@ def test_thirty_peg_outs_from_one_vault_coin_succeed_at_once():
         for wallet in wallets:
             alice.transfer(net.zkbtc, 200_000, wallet)
             net.mine()
-        [vault_coin] = net.session.vault()
+        [vault_coin] = net.session.list_vault_coins()
         receipts = [*threads.map(lambda wallet: wallet.peg_out(100_000), wallets)]
         net.mine()
         assert {net.tx_status(receipt).state for receipt in receipts} == {"confirmed"}
-        assert sum(coin.sats for coin in net.session.vault()) == vault_coin.sats - 3_000_000
+        assert (
+            sum(coin.sats for coin in net.session.list_vault_coins()) == vault_coin.sats - 3_000_000
+        )

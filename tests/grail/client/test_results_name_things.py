@@ -70,7 +70,7 @@ def test_a_repeat_returns_a_hash_as_a_hash(stage, stored_by):
     words, store = stage.net.app("W"), stage.net.session.store
     first = stage.alice.use(words.digest(), once="key")
     if stored_by == "0.4.0":
-        [name] = store.names(RETURNED)
+        [name] = store.list_names(RETURNED)
         store.write(f"{RETURNED}/{name}", json.dumps(int(first.returned)).encode())
     repeat = stage.alice.use(words.digest(), once="key")
     assert repeat.as_dict()["returned"] == first.as_dict()["returned"] == f"{first.returned:064x}"

@@ -100,6 +100,6 @@ def test_the_list_has_each_app_with_an_id_that_opens_it_and_no_tokens(monkeypatc
         entry = {"app": "METER", "contract": contract, "actions": ["raise_to"]}
         assert read_json("list") == [entry]
         assert read_json(f"call {contract} shifted 1") == 30_001
-        monkeypatch.setattr(net.labels, "show", str)  # as for another user's app
+        monkeypatch.setattr(net.labels, "format_token", str)  # as for another user's app
         assert read_json("list") == [entry | {"app": None}]
         assert contract in shell.grail("app", "list").stdout

@@ -101,7 +101,7 @@ def test_A1_a_document_under_another_root_exits_with_its_reason(
     own = tmp_path / "root.pem"
     own.write_bytes(AUTHORITY.root_pem)
     emulated = tmp_path / "document.cbor"
-    document = Module(EmulatedModule.draw(AUTHORITY, PCRS).answer).document(None, None, None)
+    document = Module(EmulatedModule.generate(AUTHORITY, PCRS).answer).document(None, None, None)
     emulated.write_bytes(document)
     assert verify(emulated, "--root", str(own))[0] == 0
     for file, root in ((nitro / GOOD[0], ["--root", str(own)]), (emulated, aws)):
@@ -162,7 +162,7 @@ def test_a_wrong_file_is_no_failed_evidence(
 def test_A2_a_document_of_another_build_is_refused(tmp_path: Path, verify) -> None:
     document, root = tmp_path / "document.cbor", tmp_path / "root.pem"
     document.write_bytes(
-        Module(EmulatedModule.draw(AUTHORITY, PCRS).answer).document(None, None, None)
+        Module(EmulatedModule.generate(AUTHORITY, PCRS).answer).document(None, None, None)
     )
     root.write_bytes(AUTHORITY.root_pem)
     own, other = tmp_path / "own.json", tmp_path / "other.json"

@@ -279,7 +279,9 @@ def on_chain(tx: Tx, tip: int, at: int | None) -> CharmsView:
     async def transaction(_txid: Any) -> Tx:
         return tx
 
-    ledger = SimpleNamespace(transaction=transaction, confirmed_at=lambda _txid: at, height=tip)
+    ledger = SimpleNamespace(
+        fetch_transaction=transaction, get_confirmation_height=lambda _txid: at, height=tip
+    )
     session: Any = SimpleNamespace(refresh=nothing, ledger=ledger)
     view = asyncio.run(spell_view(session, tx.txid))
     assert isinstance(view, CharmsView)

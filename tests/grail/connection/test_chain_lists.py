@@ -130,7 +130,7 @@ def test_a_block_has_the_payments_that_a_selective_ledger_skips(net):
         patch.object(selective, "watch_scripts", return_value=False),
     ):
         block = net.block()
-    assert len(selective.block(block.height)[1]) == 1
+    assert len(selective.get_block(block.height)[1]) == 1
     assert list_txids(block) == expected
     assert block[1].fee is None
 

@@ -99,7 +99,7 @@ def test_tokens_are_those_of_the_contracts_and_a_found_one_stays(local: LocalCon
         gold = local.wallet("alice").issue(1_000, "GOLD").token
         local.mine()
         tokens = Tokens(ledger)
-        assert dict(tokens) == {each.token.fe: each.token for each in ledger.contracts()}
+        assert dict(tokens) == {each.token.fe: each.token for each in ledger.list_contracts()}
     assert tokens[gold.fe] == gold
     assert dict(Tokens(ledger)) == {local.session.zkbtc.token.fe: local.session.zkbtc.token}
 
@@ -136,7 +136,7 @@ def test_each_transaction_of_a_merge_handles_only_its_own_coins(
 ) -> None:
     """Counts how often the coins are looked up in any set or dict, with 20 coins a transaction."""
     monkeypatch.setattr(merging, "MOST_COINS", 20)
-    faucet, plain_hash = Faucet(local.network.node, local.session.faucet()), OutPoint.__hash__
+    faucet, plain_hash = Faucet(local.network.node, local.session.load_faucet()), OutPoint.__hash__
 
     def lookups(name: str, many: int) -> int:
         wallet, hashed = local.wallet(name), list[OutPoint]()
@@ -161,7 +161,7 @@ def test_the_faucet_lists_its_coins_once_for_many_wallets(local: LocalConnection
 def test_the_faucet_pays_more_than_its_largest_coin(local: LocalConnection) -> None:
     alice = local.wallet("alice")
     local.mine(5)
-    largest = max(coin.sats for coin in local.session.usable(local.session.faucet().script))
+    largest = max(coin.sats for coin in local.session.usable(local.session.load_faucet().script))
     local.faucet(alice, 2 * largest)
     assert alice.balance().sats == local.funds + 2 * largest
 
@@ -173,7 +173,7 @@ def test_the_faucet_leaves_a_listed_coin_to_the_call_that_claimed_it(
     [claimed] = local._faucet_coins.largest(local.session.ledger)
     with local.session.outbox.reserve([claimed]):
         local.faucet(alice, 1_000)
-    assert local.session.ledger.coin(claimed) is not None
+    assert local.session.ledger.get_coin(claimed) is not None
 
 
 def scatter(net: LocalConnection, wallet: Any, many: int) -> Any:
@@ -202,7 +202,7 @@ def test_a_merge_of_tokens_lists_the_wallet_once(
 
 
 def with_coins(net: LocalConnection, name: str, many: int) -> Any:
-    wallet, faucet = net.wallet(name), Faucet(net.network.node, net.session.faucet())
+    wallet, faucet = net.wallet(name), Faucet(net.network.node, net.session.load_faucet())
     net.portal.call(faucet.pay, [(wallet.address, 20_000)] * (many - 1))
     return wallet
 
@@ -220,7 +220,7 @@ def test_a_merge_writes_the_claim_of_each_coin_once(
 
     monkeypatch.setattr(MemoryStore, "write", counted)
     assert len(alice.merge()) == 6
-    assert local.session.outbox.locks.locked() == set()
+    assert local.session.outbox.locks.read_locked_coins() == set()
     # Each write also has one coin of each earlier transaction, and the lock of the whole call.
     assert 600 <= sum(written) < 720
 
@@ -285,11 +285,11 @@ def test_other_wallets_are_not_read_to_create_or_to_pay_one(local: LocalConnecti
 
 def test_a_known_owner_is_found_without_reading_new_transactions(local: LocalConnection) -> None:
     alice, ledger = local.wallet("alice"), local.session.ledger
-    assert ledger.owner_script(script_fe(alice.script)) == alice.script
+    assert ledger.find_owner_script(script_fe(alice.script)) == alice.script
     bob, read = local.wallet("bob"), len(ledger._owner_indexed_txids)
-    assert ledger.owner_script(script_fe(alice.script)) == alice.script
+    assert ledger.find_owner_script(script_fe(alice.script)) == alice.script
     assert len(ledger._owner_indexed_txids) == read
-    assert ledger.owner_script(script_fe(bob.script)) == bob.script
+    assert ledger.find_owner_script(script_fe(bob.script)) == bob.script
 
 
 class Envelopes(PooledApp):

@@ -52,7 +52,7 @@ LIAR = "https://liar.invalid"
 def started():
     authority = Attestation().authority
     with pytest.MonkeyPatch.context() as patch:  # tests make documents under the network's root
-        patch.setattr(type(authority), "draw", lambda *_: authority)
+        patch.setattr(type(authority), "generate", lambda *_: authority)
         made = World()
     made.authority = authority
     with made.net:
@@ -224,7 +224,7 @@ def attesting_as(world, seat, pcrs=None, authority=None):
     settings = world.charter.policy
     measured = {**dict(enumerate(IMAGE)), 16: pcr.measured(settings.to_json().encode())}
     module = Module(
-        EmulatedModule.draw(authority or world.authority, measured | (pcrs or {})).answer
+        EmulatedModule.generate(authority or world.authority, measured | (pcrs or {})).answer
     )
     claim = Claim(settings.network.id, settings.digest, seat.operator.key)
     return lambda nonce: module.document(*document_fields(nonce, claim))

@@ -28,7 +28,9 @@ def wait(monkeypatch, chain, blocks: int, seconds=None) -> int:
 
     clock = SimpleNamespace(current_time=lambda: 600 * looks[0], sleep=sleep)
     monkeypatch.setattr(waiting, "anyio", clock)
-    session = SimpleNamespace(network=SimpleNamespace(chain=chain), fate=fate, mines=True)
+    session = SimpleNamespace(
+        network=SimpleNamespace(chain=chain), fetch_tx_status=fate, mines=True
+    )
     return anyio.run(
         lambda: waiting.wait_for_confirmations(session, TXID, 6, seconds, show_progress=False)
     )

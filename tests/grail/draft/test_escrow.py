@@ -17,7 +17,7 @@ TERMS = Terms.of(ACCOUNT, 5, 6)
 
 
 def test_a_note_tells_the_terms() -> None:
-    assert Terms.told(TERMS.note()) == TERMS
+    assert Terms.from_op_return(TERMS.note()) == TERMS
     assert TERMS.numbers == (compute_owner_mark(ACCOUNT.script), 5, 6)
 
 
@@ -44,7 +44,7 @@ TOLD = [ACCOUNT.script, [1], 144, bytes(ACCOUNT.internal_key)]
     ],
 )
 def test_what_is_no_note_tells_nothing(note: bytes) -> None:
-    assert Terms.told(note) is None
+    assert Terms.from_op_return(note) is None
 
 
 @pytest.mark.parametrize("delay", [0, 143, 65_536])

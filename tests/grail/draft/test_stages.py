@@ -127,7 +127,7 @@ def send(net, wallet, *calls):
         for call in calls:
             t.use(call)
     ledger = net.session.ledger
-    tx = net.portal.call(net.session.known, t.receipt.txid)
+    tx = net.portal.call(net.session.fetch_transaction, t.receipt.txid)
     return [set(stage.actions) for stage in list_stages(ledger, tx)]
 
 
@@ -355,12 +355,14 @@ def test_G32_no_host_passes_on_a_request_whose_ancestor_hides_a_bundle_in_a_stag
             outputs += [TxOut(0, spell.op_return()), TxOut(0, script)]
             tx = Tx(2, (TxIn(coin.outpoint),), tuple(outputs))
             await session.publish(account.sign_all(tx, [coin.output]))
-            session.ledger.learn(bundle)
+            session.ledger.add_bundle(bundle)
 
         async def ask_without_the_bundle(built):
             shown = await session.request(built, account)
             keys = session.scope().keys
-            await poll_operators(session, vote_frame(shown), session.ranked(keys), len(keys))
+            await poll_operators(
+                session, vote_frame(shown), session.open_transport(keys), len(keys)
+            )
             request = SigningRequest.parse(shown)
             others = tuple(raw for raw in request.bundles if raw != bundle.serialize())
             await session.sign(replace(request, bundles=others).serialize())

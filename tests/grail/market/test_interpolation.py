@@ -28,7 +28,7 @@ class Curve:
         self.output = output
         self.offers = set()
 
-    def tried(self, _side, units):
+    def try_sell(self, _side, units):
         self.offers.add(units)
         taken = self.output(units)
         return Fill(units, units, int(taken), None) if taken else None
@@ -82,7 +82,7 @@ def draw_searches():
 def test_kinks_and_flat_parts_never_yield_a_worse_trade():
     found_count = 0
     for curve, unit_value, guess, best_profit in draw_searches():
-        quotes = curve.tried(0, PROBE), curve.tried(0, guess)
+        quotes = curve.try_sell(0, PROBE), curve.try_sell(0, guess)
         if fill := interpolate_best_trade(curve, 0, unit_value, quotes):
             found_count += 1
             assert fill.taken * unit_value - fill.paid >= (1 - PRECISION) * best_profit
@@ -92,7 +92,7 @@ def test_kinks_and_flat_parts_never_yield_a_worse_trade():
 def test_the_whole_search_misses_a_kink_only_if_three_quotes_fit_a_constant_product():
     quote_counts_of_misses = []
     for curve, unit_value, guess, best_profit in draw_searches():
-        fill = find_best_trade(curve, 0, unit_value, guess, curve.tried(0, PROBE))
+        fill = find_best_trade(curve, 0, unit_value, guess, curve.try_sell(0, PROBE))
         if fill.taken * unit_value - fill.paid < (1 - 3 * PRECISION) * best_profit:
             quote_counts_of_misses.append(len(curve.offers))
     assert quote_counts_of_misses in ([], [3])
@@ -104,7 +104,7 @@ def test_a_smooth_curve_takes_few_quotes(factor):
     curve = Curve(lambda units: size * math.tanh(units / size))
     best = size * math.acosh(math.sqrt(1.02))
     fill = find_best_trade(
-        curve, 0, 1.02, factor * best, curve.tried(0, PROBE), is_guess_close=True
+        curve, 0, 1.02, factor * best, curve.try_sell(0, PROBE), is_guess_close=True
     )
     assert fill.paid == pytest.approx(best, rel=0.003)
     assert len(curve.offers - {PROBE}) <= 7
@@ -114,14 +114,14 @@ def test_a_fee_that_jumps_before_the_predicted_peak_is_noticed():
     size = 10**12
     threshold = 8 * 10**9
     curve = Curve(lambda n: size * n / (size + n) * (1 if n <= threshold else 0.999))
-    quotes = curve.tried(0, PROBE), curve.tried(0, 7 * 10**9)
+    quotes = curve.try_sell(0, PROBE), curve.try_sell(0, 7 * 10**9)
     assert interpolate_best_trade(curve, 0, 1.02, quotes) is None
 
 
 def test_quotes_that_show_a_discount_for_large_trades_end_the_quick_search():
     size = 10**12
     curve = Curve(lambda n: size * n / (size + n) * (0.997 if n < 15 * 10**9 else 1))
-    quotes = [curve.tried(0, n) for n in (PROBE, 8 * 10**9, 14 * 10**9, 16 * 10**9)]
+    quotes = [curve.try_sell(0, n) for n in (PROBE, 8 * 10**9, 14 * 10**9, 16 * 10**9)]
     assert interpolate_best_trade(curve, 0, 1.02, quotes[:-1]) is not None
     assert interpolate_best_trade(curve, 0, 1.02, quotes) is None
 
@@ -129,5 +129,5 @@ def test_quotes_that_show_a_discount_for_large_trades_end_the_quick_search():
 def test_a_waived_fee_above_the_guess_is_found():
     size = 10**12
     curve = Curve(lambda n: size * n / (size + n) * (0.997 if n < 1.4 * 10**9 else 1))
-    fill = find_best_trade(curve, 0, 1.0046, 10**9, curve.tried(0, PROBE))
+    fill = find_best_trade(curve, 0, 1.0046, 10**9, curve.try_sell(0, PROBE))
     assert fill.paid == pytest.approx(size * (math.sqrt(1.0046) - 1), rel=0.01)

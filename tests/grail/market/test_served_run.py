@@ -147,7 +147,7 @@ def test_each_mistake_is_rejected_before_anything_is_paid(net):
 
     keeper = market.serve(dora.keep())
     store = net.session.store
-    [name] = (name for name in store.names("wallets") if name.endswith(".market"))
+    [name] = (name for name in store.list_names("wallets") if name.endswith(".market"))
     store.write(f"wallets/{name}", b'{"format": 1}')
     with pytest.raises(DecodeError):
         market.serve(keeper)

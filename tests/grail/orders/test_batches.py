@@ -22,7 +22,7 @@ def test_L15_no_batch_is_rejected_and_each_order_costs_few_quotes(sim, seed):
         units = int(10 ** rng.uniform(1, 8))
         place_raw(sim, rng.choice([sim.x, sim.y]), units, int(units * rng.uniform(0.97, 1.01)))
     with (
-        patch.object(Quotes, "tried", autospec=True, side_effect=Quotes.tried) as quote,
+        patch.object(Quotes, "try_sell", autospec=True, side_effect=Quotes.try_sell) as quote,
         patch.object(sim.dora, "use", wraps=sim.dora.use) as use,
     ):
         assert not sim.serve()

@@ -83,7 +83,7 @@ def conforms(examples, modes):
                 case.validate_response(answer, checks=checks)
 
             answered()
-            if net.session.ledger.waiting:
+            if net.session.ledger.unconfirmed_txids:
                 net.mine()  # apps take no unconfirmed change
 
         for found in schema.get_all_operations():

@@ -43,7 +43,9 @@ def check_contract(served, card, receipt, before, after):
     """The balances have moved as the receipt says, and within the card's limits."""
     labels = served.net.session.labels
     limits = {
-        key if key in ("sats", "all sats") else labels.show(labels.token(key)): units
+        key
+        if key in ("sats", "all sats")
+        else labels.format_token(labels.resolve_token(key)): units
         for key, units in card["terms"]["balance_limits"].items()
     }
     for name in BALANCES:

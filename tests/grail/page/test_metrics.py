@@ -78,7 +78,7 @@ def read_view(served, **query):
 
 
 def find_price_file(served):
-    return make_file_name(served.net.session.labels.contract("SHOP"))
+    return make_file_name(served.net.session.labels.resolve_contract("SHOP"))
 
 
 def test_only_the_named_wallet_has_its_position(served):

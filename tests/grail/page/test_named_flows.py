@@ -13,7 +13,7 @@ def test_the_faucet_and_deposits_have_the_names_that_the_sender_saw():
         bob.peg_in(deposit)
         net.mine()
         session = net.session
-        txs = list(session.ledger.newest())[:3]
+        txs = list(session.ledger.iter_newest_first())[:3]
         summaries = [build_flow(tx, session.ledger, session.labels).happened for tx in txs]
         assert "faucet" in summaries[-1]
         for tx, summary in zip(txs, summaries, strict=True):

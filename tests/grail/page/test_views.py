@@ -229,6 +229,6 @@ def test_the_page_says_what_a_signets_ledger_has_skipped(net, page, monkeypatch)
 
 @pytest.mark.parametrize("count", [MAX_MARKS, MAX_MARKS + 1, 31])
 def test_a_tile_counts_the_transactions_that_have_no_mark(net: Connection, count: int) -> None:
-    txid = net.session.ledger.block(net.height)[1][0]
+    txid = net.session.ledger.get_block(net.height)[1][0]
     html = _render_marks(net.session, [txid] * count)
     assert html.count("<i ") + int(Tags(html).text or 0) == count

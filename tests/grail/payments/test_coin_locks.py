@@ -40,17 +40,17 @@ def store(tmp_path: Path) -> DiskStore:
 def test_coins_are_held_all_or_none_and_for_the_call_alone(store: DiskStore) -> None:
     first, second = CoinLocks(store), CoinLocks(store)
     with first.lock([ONE, TWO]):
-        assert second.locked() == {ONE, TWO}
+        assert second.read_locked_coins() == {ONE, TWO}
         with pytest.raises(CoinsTaken, match=str(TWO)), second.lock([TWO, THREE]):
             pass
-        assert second.locked() == {ONE, TWO}
+        assert second.read_locked_coins() == {ONE, TWO}
         with second.lock([THREE]):
-            assert first.locked() == {ONE, TWO, THREE}
-    assert second.locked() == set()
+            assert first.read_locked_coins() == {ONE, TWO, THREE}
+    assert second.read_locked_coins() == set()
     assert store.read(CLAIMS) is None
     with pytest.raises(ZeroDivisionError), first.lock([ONE]):
         _ = 1 // 0
-    assert second.locked() == set()
+    assert second.read_locked_coins() == set()
 
 
 def test_another_program_sees_them_until_it_dies(store: DiskStore, tmp_path: Path) -> None:
@@ -68,16 +68,16 @@ def test_another_program_sees_them_until_it_dies(store: DiskStore, tmp_path: Pat
         other.kill()  # nothing of it is tidied up
     assert store.read(CLAIMS) is not None
     with claims.lock([ONE]):
-        assert claims.locked() == {ONE}
+        assert claims.read_locked_coins() == {ONE}
 
 
 def test_a_file_that_cannot_be_read_is_named(store: DiskStore) -> None:
     store.write(CLAIMS, b"{")
-    with pytest.raises(DecodeError, match=re.escape(store.shown(CLAIMS))):
-        CoinLocks(store).locked()
+    with pytest.raises(DecodeError, match=re.escape(store.format_path(CLAIMS))):
+        CoinLocks(store).read_locked_coins()
     store.write(CLAIMS, json.dumps({"format": 2, "coins": {}}).encode())
     with pytest.raises(TooNew):
-        CoinLocks(store).locked()
+        CoinLocks(store).read_locked_coins()
 
 
 @pytest.mark.parametrize("seed", range(10))
@@ -95,7 +95,7 @@ def test_claimed_coins_are_those_of_the_running_calls(store: DiskStore, seed: in
                 running.append((coins, stack.pop_all()))
         asked, expected = dice.choice(both), [coins for coins, _ in reversed(running)]
         assert asked.by_call() == expected
-        assert asked.locked() == set().union(*expected)
+        assert asked.read_locked_coins() == set().union(*expected)
     for _, stack in running:
         stack.close()
 
@@ -106,14 +106,14 @@ def test_a_shrunk_claim_keeps_one_coin_until_its_call_ends(store: DiskStore) -> 
     @acknowledged_on_return
     def call() -> None:
         with claims.lock([ONE, TWO]), claims.lock([THREE]):
-            assert other.locked() == {ONE, TWO, THREE}
+            assert other.read_locked_coins() == {ONE, TWO, THREE}
         claims.shrink(ONE)
-        assert other.locked() == claims.locked() == {ONE, THREE}
+        assert other.read_locked_coins() == claims.read_locked_coins() == {ONE, THREE}
         with pytest.raises(CoinsTaken), other.lock([ONE, TWO]):
             pass
 
     call()
-    assert other.locked() == set()
+    assert other.read_locked_coins() == set()
     assert store.read(CLAIMS) is None
 
 

@@ -394,7 +394,7 @@ def test_a_keeper_finishes_its_handlers_peg_out(net):
 def test_a_damaged_record_stops_the_repeat(net):
     pay_first_part(net)
     store = net.session.store
-    [name] = (name for name in store.names(SENT) if name.endswith(".parts"))
+    [name] = (name for name in store.list_names(SENT) if name.endswith(".parts"))
     store.write(f"{SENT}/{name}", store.read(f"{SENT}/{name}")[:-9])
     with pytest.raises(DecodeError):
         net.wallet("alice").peg_out(UNITS, "bob")
@@ -414,7 +414,7 @@ def test_the_preview_checks_its_fee_limit(net):
 
 def count_transactions(net):
     net.portal.call(net.session.refresh)
-    return len(net.session.ledger.waiting)
+    return len(net.session.ledger.unconfirmed_txids)
 
 
 @pytest.mark.parametrize("is_retried", [False, True])
@@ -450,7 +450,7 @@ def test_a_deploys_private_argument_is_not_stored_so_only_its_repeat_finishes_it
     with failing_at(1, lose_node, "publish"), pytest.raises(Unavailable):
         alice.deploy(SealedTicket, code=code)
     store = net.session.store
-    assert all(str(code).encode() not in store.read(f"{SENT}/{n}") for n in store.names(SENT))
+    assert all(str(code).encode() not in store.read(f"{SENT}/{n}") for n in store.list_names(SENT))
     with pytest.raises(InvalidInput):
         alice.retry()
     alice.deploy(SealedTicket, code=code)

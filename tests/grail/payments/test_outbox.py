@@ -46,22 +46,22 @@ class Chain:
     def put(self, tx: Tx, depth: int = 0) -> None:
         self.places[tx.txid] = (tx, depth)
 
-    def confirmations(self, txid: Txid) -> int:
+    def count_confirmations(self, txid: Txid) -> int:
         return self.places[txid][1] if txid in self.places else 0
 
     def is_live(self, txid: Txid) -> bool:
         return txid in self.places
 
-    def absent(self, txids: Iterable[Txid]) -> list[Txid]:
+    def select_absent_txids(self, txids: Iterable[Txid]) -> list[Txid]:
         return [txid for txid in txids if not self.is_live(txid)]
 
-    def buried(self, txids: Iterable[Txid], depth: int) -> list[Txid]:
-        return [txid for txid in txids if self.confirmations(txid) >= depth]
+    def select_by_confirmations(self, txids: Iterable[Txid], depth: int) -> list[Txid]:
+        return [txid for txid in txids if self.count_confirmations(txid) >= depth]
 
-    def ever_seen(self, txid: Txid) -> Tx | None:
+    def get_seen_tx(self, txid: Txid) -> Tx | None:
         return self.places[txid][0] if txid in self.places else None
 
-    def spender(self, outpoint: OutPoint) -> Txid | None:
+    def get_spender(self, outpoint: OutPoint) -> Txid | None:
         for txid, (tx, _) in self.places.items():
             if any(txin.outpoint == outpoint for txin in tx.inputs):
                 return txid
@@ -94,7 +94,7 @@ def tend(outbox: Outbox, chain: Chain) -> bool:
 
 
 def state(outbox: Outbox, chain: Chain, tx: Tx) -> str:
-    return outbox.status(tx.txid, chain).state  # type: ignore[arg-type]
+    return outbox.get_status(tx.txid, chain).state  # type: ignore[arg-type]
 
 
 def test_what_is_there_is_left_alone(outbox: Outbox, chain: Chain) -> None:
@@ -114,8 +114,8 @@ def test_G11_what_vanished_is_sent_again_parents_first(outbox: Outbox, chain: Ch
 
 def test_what_nobody_here_sends_again_is_not_promised(outbox: Outbox, chain: Chain) -> None:
     """A stranger's payment, or one's own after an earlier state of the network was loaded."""
-    chain.ever_seen = {RIVAL.txid: RIVAL}.get  # type: ignore[method-assign]
-    of_others, own = (outbox.status(tx.txid, chain) for tx in (RIVAL, PARENT))  # type: ignore[arg-type]
+    chain.get_seen_tx = {RIVAL.txid: RIVAL}.get  # type: ignore[method-assign]
+    of_others, own = (outbox.get_status(tx.txid, chain) for tx in (RIVAL, PARENT))  # type: ignore[arg-type]
     assert (of_others.state, own.state) == (DROPPED, DROPPED)
     assert "no wallet on this machine sends it again" in of_others.finality
     assert "it is sent again" in own.finality
@@ -124,7 +124,7 @@ def test_what_nobody_here_sends_again_is_not_promised(outbox: Outbox, chain: Cha
 def test_why_the_node_does_not_take_it_is_told(outbox: Outbox, chain: Chain) -> None:
     chain.refuses = "mempool full"
     assert not tend(outbox, chain)
-    assert "mempool full" in outbox.status(CHILD.txid, chain).why  # type: ignore[arg-type]
+    assert "mempool full" in outbox.get_status(CHILD.txid, chain).why  # type: ignore[arg-type]
 
 
 def test_S12_a_rival_in_a_block_takes_it_and_what_hangs_on_it(outbox: Outbox, chain: Chain) -> None:
@@ -132,7 +132,7 @@ def test_S12_a_rival_in_a_block_takes_it_and_what_hangs_on_it(outbox: Outbox, ch
     assert (state(outbox, chain, PARENT), state(outbox, chain, CHILD)) == (CONFLICTED, CONFLICTED)
     chain.put(RIVAL, 1)
     for tx in (PARENT, CHILD):
-        fate = outbox.status(tx.txid, chain)  # type: ignore[arg-type]
+        fate = outbox.get_status(tx.txid, chain)  # type: ignore[arg-type]
         assert (fate.state, fate.by, fate.outpoint) == (LOST, RIVAL.txid, COIN)
         with pytest.raises(Superseded) as caught:
             fate.check()
@@ -149,7 +149,7 @@ def test_the_same_with_another_fee_is_no_loss(outbox: Outbox, chain: Chain) -> N
     """Else who was killed while he raised a fee is told to ask, and so to pay, once more."""
     for depth in (0, 1, K - 1):
         chain.put(RAISED, depth)
-        fate = outbox.status(PARENT.txid, chain)  # type: ignore[arg-type]
+        fate = outbox.get_status(PARENT.txid, chain)  # type: ignore[arg-type]
         assert (fate.state, fate.depth, fate.by) == (REPLACED, depth, RAISED.txid)
         fate.check()
         assert not tend(outbox, chain)
@@ -157,7 +157,7 @@ def test_the_same_with_another_fee_is_no_loss(outbox: Outbox, chain: Chain) -> N
     assert state(outbox, chain, CHILD) == LOST  # it hung on the first one
     chain.put(RAISED, K)
     tend(outbox, chain)
-    assert outbox.status(PARENT.txid, chain).state == REPLACED  # type: ignore[arg-type]
+    assert outbox.get_status(PARENT.txid, chain).state == REPLACED  # type: ignore[arg-type]
 
 
 def test_another_program_finds_what_was_kept(outbox: Outbox, chain: Chain, tmp_path: Path) -> None:
@@ -218,11 +218,11 @@ def test_of_a_replaced_payment_only_its_name_is_kept(
     again = Outbox(DiskStore.open(tmp_path))
     assert not tend(again, chain)
     for tx in (PARENT, RAISED):
-        fate = again.status(tx.txid, chain)  # type: ignore[arg-type]
+        fate = again.get_status(tx.txid, chain)  # type: ignore[arg-type]
         assert (fate.state, fate.by, fate.depth, fate.fee) == (REPLACED, twice.txid, K, 400)
     assert [sent.request for sent in again] == [b""]
 
 
 def test_what_nobody_knows_is_said(outbox: Outbox, chain: Chain) -> None:
     with pytest.raises(InvalidInput, match="no transaction"):
-        outbox.status(Txid(bytes(32)), chain)  # type: ignore[arg-type]
+        outbox.get_status(Txid(bytes(32)), chain)  # type: ignore[arg-type]

@@ -72,7 +72,7 @@ def test_a_damaged_file_is_named_and_not_taken_for_none(
     for raw in (b"\x80", path.read_bytes()[:-9], job(1).serialize()):
         path.write_bytes(raw)
         with pytest.raises(DecodeError, match=re.escape(str(path))):
-            list(again.jobs())
+            list(again.iter_records())
 
 
 @pytest.mark.parametrize("raw", [b"\x80", b"\x01", b"\x88" + b"\x60" * 8])
@@ -109,7 +109,7 @@ def test_one_that_fails_is_in_no_others_way(
         network=SimpleNamespace(k=6),
         height=100,
         is_live=lambda txid: txid not in txids,
-        spender=lambda _: None,
+        get_spender=lambda _: None,
     )
     session = SimpleNamespace(
         outbox=Outbox(DiskStore.open(tmp_path)), refresh=refresh, ledger=ledger

@@ -14,7 +14,7 @@ from grail.protocol.requests import apps
 def test_an_app_opens_as_soon_as_a_slow_host_answers(monkeypatch, part):
     with grail.local(1, 1, proofs=False, automine=True) as net:
         contract = net.wallet("alice").deploy(Ledger).contract
-        transport = type(net.session.ranked(net.session.scope().keys))
+        transport = type(net.session.open_transport(net.session.scope().keys))
         post = transport.post
 
         async def pause(hosts, operator, path, body):

@@ -55,7 +55,7 @@ def lose_to_blocks(net, amount):
     with blocks_before_each_signature(), pytest.raises(Refused) as error:
         net.wallet("bob").use(net.app("STAMP").put(amount))
     assert error.value.rule == "StaleTip"
-    return [job for _, job in net.session.outbox.pending.jobs()]
+    return [job for _, job in net.session.outbox.pending.iter_records()]
 
 
 @pytest.mark.parametrize("has_another_coin", [False, True])

@@ -28,13 +28,13 @@ class Mempool:
     def is_live(self, txid: Txid) -> bool:
         return txid in self.txs
 
-    def confirmations(self, _txid: Txid) -> int:
+    def count_confirmations(self, _txid: Txid) -> int:
         return 0
 
-    def ever_seen(self, txid: Txid) -> Tx | None:
+    def get_seen_tx(self, txid: Txid) -> Tx | None:
         return self.txs.get(txid)
 
-    def spender(self, outpoint: OutPoint) -> Txid | None:
+    def get_spender(self, outpoint: OutPoint) -> Txid | None:
         return next((txid for txid, tx in self.txs.items() if outpoint in inputs(tx)), None)
 
 
@@ -71,12 +71,12 @@ def test_S18_a_coin_of_the_conflict_set_excludes_the_earlier_transaction() -> No
             if fit_one_chain(known, tx):
                 known[tx.txid] = tx
                 free = all(
-                    mempool.is_live(at.txid) and not mempool.spender(at) for at in inputs(tx)
+                    mempool.is_live(at.txid) and not mempool.get_spender(at) for at in inputs(tx)
                 )
                 if free and chance.random() < 0.6:
                     mempool.txs[tx.txid] = tx
         sent = {txid: Sent("payment", tx, 1, 100) for txid, tx in known.items()}
-        coins = [at for at in outputs(*mempool.txs.values()) if not mempool.spender(at)]
+        coins = [at for at in outputs(*mempool.txs.values()) if not mempool.get_spender(at)]
         for earlier in (tx for txid, tx in known.items() if not mempool.is_live(txid)):
             job = Outgoing("payment", encode_signed_request(earlier), 1)
             displaced = not fit_one_chain(known, earlier, *mempool.txs.values())
@@ -122,8 +122,9 @@ def test_the_status_of_a_lost_attempt_reads_no_record_of_another_payment() -> No
     mempool = Mempool({tx.txid: tx for tx in (FUNDING, rival, new)})
     reads.clear()
     assert (
-        outbox.status(Outgoing("payment", encode_signed_request(lost), 1), mempool).by == rival.txid
+        outbox.get_status(Outgoing("payment", encode_signed_request(lost), 1), mempool).by
+        == rival.txid
     )
     assert reads == []
-    assert outbox.status(old.txid, mempool).by == new.txid
+    assert outbox.get_status(old.txid, mempool).by == new.txid
     assert reads

@@ -22,13 +22,13 @@ def store(request: pytest.FixtureRequest, tmp_path: Path) -> Store:
 
 def test_files_are_read_listed_and_removed_by_name(store: Store) -> None:
     assert store.read("labels.json") is None
-    assert store.names("wallets") == []
+    assert store.list_names("wallets") == []
     store.write("labels.json", b"1")
     store.write("wallets/bob", b"2")
     store.write("wallets/alice", b"3", lasting=True)
     store.write("wallets/alice", b"4")
     assert store.read("wallets/alice") == b"4"
-    assert store.names("wallets") == ["alice", "bob"]
+    assert store.list_names("wallets") == ["alice", "bob"]
     store.remove("wallets/alice")
     store.remove("wallets/alice")
     assert store.read("wallets/alice") is None
@@ -54,7 +54,7 @@ def test_a_key_is_found_in_the_store_that_it_was_made_in(store: Store) -> None:
 
 def add_lines(store: Store, count: int) -> None:
     for _ in range(count):
-        with store.locked():
+        with store.hold_lock():
             store.write("lines", (store.read("lines") or b"") + b"x")
 
 
@@ -81,7 +81,7 @@ def test_memory_goes_back_to_a_copy() -> None:
     store.write("wallets/bob", b"3")
     for _ in range(2):  # what is done after it does not change the copy
         store.restore(before)
-        assert store.names("wallets") == ["alice"]
+        assert store.list_names("wallets") == ["alice"]
         assert store.read("wallets/alice") == b"1"
         store.write("wallets/alice", b"4")
 
@@ -92,7 +92,7 @@ def test_files_on_disk_are_closed_and_halves_are_not_listed(tmp_path: Path) -> N
     assert (tmp_path / "sent" / "one").stat().st_mode & 0o777 == 0o600
     (tmp_path / "sent" / f".two.{os.getpid()}.0123abcd").touch()  # its writer lives
     (tmp_path / "sent" / ".two.4194305.0123abcd").touch()  # beyond the highest process id
-    assert DiskStore(tmp_path).names("sent") == ["one"]
+    assert DiskStore(tmp_path).list_names("sent") == ["one"]
     DiskStore.open(tmp_path)
     assert {path.name for path in (tmp_path / "sent").iterdir()} == {
         "one",
@@ -117,10 +117,10 @@ def test_a_folder_that_is_gone_has_typed_errors(tmp_path: Path) -> None:
     assert store.read("wallets/alice") is None
     store.remove("wallets/alice")
     with pytest.raises(InvalidInput, match="cannot be read"):
-        store.names("wallets")
+        store.list_names("wallets")
     with pytest.raises(Unavailable, match="cannot be written"):
         store.write("wallets/alice", b"1")
-    with pytest.raises(Unavailable, match="cannot be written"), store.locked():
+    with pytest.raises(Unavailable, match="cannot be written"), store.hold_lock():
         pass
     with pytest.raises(InvalidInput, match="cannot be read"):
         store.read("sent")  # a folder, not a file
@@ -129,4 +129,4 @@ def test_a_folder_that_is_gone_has_typed_errors(tmp_path: Path) -> None:
 def test_a_file_may_lie_in_a_folder_that_the_store_did_not_have(store: Store) -> None:
     """Else a new kind of file works in memory, where most tests run, and fails on a devnet."""
     store.write("results/first", b"1")
-    assert (store.names("results"), store.read("results/first")) == (["first"], b"1")
+    assert (store.list_names("results"), store.read("results/first")) == (["first"], b"1")

@@ -53,7 +53,7 @@ from grail.types import OutPoint
 with CoinLocks(store).lock([OutPoint.from_text("{coin}")]):
     print("paused", flush=True)
     input()
-    with store.locked():
+    with store.hold_lock():
         pause()
 """
     handle = system.open_folder_lock(tmp_path / WALLETS)
@@ -68,7 +68,7 @@ with CoinLocks(store).lock([OutPoint.from_text("{coin}")]):
     os.close(handle)
     assert start_time(process.pid) is None
     with CoinLocks(store).lock([coin]):
-        assert store.names(WALLETS) == []
+        assert store.list_names(WALLETS) == []
 
 
 def test_a_killed_writer_leaves_the_old_content_and_no_temporary_file(store, tmp_path):
@@ -83,7 +83,7 @@ def test_a_killed_writer_leaves_the_old_content_and_no_temporary_file(store, tmp
 def test_no_update_is_lost_while_others_read_the_file(store):
     def increment(_):
         assert store.read("count").isdigit()
-        with store.locked():
+        with store.hold_lock():
             store.write("count", b"%d" % (int(store.read("count")) + 1))
 
     store.write("count", b"0")

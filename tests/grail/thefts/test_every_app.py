@@ -59,7 +59,7 @@ class Robber:
     def rob_all(self):
         session = self.net.session
         self.net.portal.call(session.refresh)
-        for contract in sorted(session.ledger.contracts() - {session.zkbtc}):
+        for contract in sorted(session.ledger.list_contracts() - {session.zkbtc}):
             if not session.ledger.holders(contract.nft):
                 continue
             app = self.net.app(contract)

@@ -50,7 +50,7 @@ def test_shares_that_are_not_here_are_asked_for_in_vain(world) -> None:
         world.net.shares(world.alice.pay(1_000, world.bob))
     store = world.net.session.store
     with world.net.undo():
-        for name in store.names("asked"):
+        for name in store.list_names("asked"):
             store.remove(f"asked/{name}")
         with pytest.raises(InvalidInput, match="not on this machine"):
             world.net.shares(world.peg_in)

@@ -174,7 +174,7 @@ def test_R6_nobody_is_called_guilty_on_a_hosts_word() -> None:
         refresh=refresh,
         find_operators=lambda: asyncio.sleep(0),
         file=SimpleNamespace(operators=operators),
-        ranked=lambda _keys: Hosts(),
+        open_transport=lambda _keys: Hosts(),
         network=SimpleNamespace(id=GROUND.network),
         configuration=SimpleNamespace(digest=GROUND.configuration),
         ledger=SimpleNamespace(record=SimpleNamespace(rosters=[STATE.roster])),

@@ -97,11 +97,11 @@ def test_unconfirmed_coins_are_taken_when_the_quorum_signed_them() -> None:
     fresh = Coin(base.outpoint, base.output)
     signed = Coin(base.outpoint, base.output, signed_by_quorum=True)
     young = Coin(base.outpoint, base.output, height=5, mature_at=105)
-    assert not fresh.spendable(10, unconfirmed=False)
-    assert fresh.spendable(10, unconfirmed=True)
-    assert signed.spendable(10, unconfirmed=False)
-    assert not young.spendable(104, unconfirmed=True)
-    assert young.spendable(105, unconfirmed=False)
+    assert not fresh.is_spendable(10, unconfirmed=False)
+    assert fresh.is_spendable(10, unconfirmed=True)
+    assert signed.is_spendable(10, unconfirmed=False)
+    assert not young.is_spendable(104, unconfirmed=True)
+    assert young.is_spendable(105, unconfirmed=False)
 
 
 def test_missing_units_that_only_wait_for_a_block_are_told_of() -> None:

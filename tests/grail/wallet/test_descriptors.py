@@ -179,13 +179,15 @@ FILE = {
 
 def test_the_file_has_format_2_and_opens_as_the_same_wallet():
     store, account = MemoryStore(), WatchOnlyAccount("carol", KEY, REGTEST, salt=b"\x07" * 32)
-    account.keep_in(store, "wallets/carol.json")
+    account.save_if_missing(store, "wallets/carol.json")
     assert json.loads(store.read("wallets/carol.json")) == FILE
     again = Account.find(store, "wallets/carol.json", REGTEST)
     assert (again.script, again.owner) == (account.script, KEY)
     assert again.blinding_secret("a") == account.blinding_secret("a")
     with pytest.raises(InvalidInput):  # the same key, but another address
-        WatchOnlyAccount("carol", KEY, REGTEST, shared=True).keep_in(store, "wallets/carol.json")
+        WatchOnlyAccount("carol", KEY, REGTEST, shared=True).save_if_missing(
+            store, "wallets/carol.json"
+        )
 
 
 @pytest.mark.parametrize(

@@ -25,7 +25,7 @@ def test_a_stranger_s_many_inputs_from_one_parent_cost_linear_time(monkeypatch) 
     ) == [0]
     ledger = Ledger.__new__(Ledger)
     ledger._heights, ledger._fetched_parents, ledger._prevouts = {}, {}, {}
-    ledger.transaction = AsyncMock(return_value=parent)
+    ledger.fetch_transaction = AsyncMock(return_value=parent)
     asyncio.run(ledger._fetch_parents([Tx(2, inputs, (spell,))], ()))
     assert len(ledger._prevouts) == count
     assert len(looked) < 4 * count

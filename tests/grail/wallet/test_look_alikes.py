@@ -34,19 +34,22 @@ def labels(tmp_path: Path) -> Labels:
 
 def test_C18_a_look_alike_is_shown_whole(labels: Labels, fake: App) -> None:
     """In every table and receipt: its own text, never the name of what it imitates."""
-    assert labels.show(ZKBTC.token) == "zkBTC"
-    assert labels.show(fake) == str(fake)
-    assert labels.named(f"pool of {fake} and {ZKBTC.token}") == f"pool of {fake} and zkBTC"
-    assert labels.show(fake.contract.nft) == str(fake.contract.nft)
+    assert labels.format_token(ZKBTC.token) == "zkBTC"
+    assert labels.format_token(fake) == str(fake)
+    assert (
+        labels.replace_ids_with_names(f"pool of {fake} and {ZKBTC.token}")
+        == f"pool of {fake} and zkBTC"
+    )
+    assert labels.format_token(fake.contract.nft) == str(fake.contract.nft)
 
 
 def test_C18_a_name_means_one_token(labels: Labels, fake: App) -> None:
     """Nobody's chain data gives a name; the person cannot give one twice by a slip either."""
     for name in ("zkBTC", "zkbtc", "ZKBTC"):
-        assert labels.find(name) == ZKBTC.token
+        assert labels.resolve_app(name) == ZKBTC.token
         with pytest.raises(InvalidInput):
             labels.give(name, fake)
-    assert labels.find(str(fake)) == fake
+    assert labels.resolve_app(str(fake)) == fake
 
 
 def test_C18_a_wallet_counts_a_look_alike_apart(fake: App) -> None:

@@ -32,10 +32,10 @@ def labels(tmp_path: Path) -> Labels:
 def test_names_are_kept_for_the_next_time(labels: Labels, tmp_path: Path) -> None:
     labels.give("TOK", TOKEN)
     again = Labels(DiskStore.open(tmp_path), ZKBTC)
-    assert again.find("tok") == TOKEN
-    assert again.show(TOKEN) == "TOK"
-    assert again.show(TOKEN.contract.nft) == "n of TOK"
-    assert again.find("zkbtc") == ZKBTC
+    assert again.resolve_app("tok") == TOKEN
+    assert again.format_token(TOKEN) == "TOK"
+    assert again.format_token(TOKEN.contract.nft) == "n of TOK"
+    assert again.resolve_app("zkbtc") == ZKBTC
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
@@ -43,12 +43,12 @@ def test_a_file_that_an_editor_saved_is_read(labels: Labels, tmp_path: Path, enc
     labels.give("TOK", TOKEN)
     file = tmp_path / "labels.json"
     file.write_text(file.read_text().replace("\n", "\r\n"), encoding=encoding)
-    assert Labels(DiskStore.open(tmp_path), ZKBTC).find("TOK") == TOKEN
+    assert Labels(DiskStore.open(tmp_path), ZKBTC).resolve_app("TOK") == TOKEN
 
 
 def test_a_name_that_another_program_gave_is_known(labels: Labels, tmp_path: Path) -> None:
     Labels(DiskStore.open(tmp_path), ZKBTC).give("TOK", TOKEN)
-    assert labels.find("TOK") == TOKEN
+    assert labels.resolve_app("TOK") == TOKEN
 
 
 def test_two_programs_keep_each_others_names(labels: Labels, tmp_path: Path) -> None:
@@ -56,7 +56,7 @@ def test_two_programs_keep_each_others_names(labels: Labels, tmp_path: Path) -> 
     beside.give("GOLD", LOOKALIKE)
     labels.give("TOK", TOKEN)
     again = Labels(DiskStore.open(tmp_path), ZKBTC)
-    assert (again.find("GOLD"), again.find("TOK")) == (LOOKALIKE, TOKEN)
+    assert (again.resolve_app("GOLD"), again.resolve_app("TOK")) == (LOOKALIKE, TOKEN)
 
 
 @pytest.mark.parametrize("text", ["", "{", "[]", "7", '{"TOK": 7}', '{"TOK": "t/x"}'])
@@ -73,13 +73,13 @@ def test_names_given_since_are_unknown_in_a_store_that_went_back() -> None:
     labels.give("TOK", TOKEN)
     store.restore(before)
     labels.read()
-    assert labels.show(TOKEN) == str(TOKEN)
-    assert labels.find("zkBTC") == ZKBTC
+    assert labels.format_token(TOKEN) == str(TOKEN)
+    assert labels.resolve_app("zkBTC") == ZKBTC
 
 
 def test_token_without_a_name_is_shown_whole(labels: Labels) -> None:
-    assert labels.show(LOOKALIKE) == str(LOOKALIKE)
-    assert labels.find(str(LOOKALIKE)) == LOOKALIKE
+    assert labels.format_token(LOOKALIKE) == str(LOOKALIKE)
+    assert labels.resolve_app(str(LOOKALIKE)) == LOOKALIKE
 
 
 @pytest.mark.parametrize("name", ["zkBTC", "ZKBTC", "<b>", "", "x" * 17, "a b", "../x"])
@@ -98,25 +98,28 @@ def test_taken_name_is_refused(labels: Labels) -> None:
 
 def test_unknown_name_says_what_is_known(labels: Labels) -> None:
     with pytest.raises(InvalidInput) as caught:
-        labels.find("GOLD")
+        labels.resolve_app("GOLD")
     assert "zkBTC" in caught.value.hint
 
 
 def test_app_is_found_by_its_tag(labels: Labels) -> None:
     other = App("n", ZKBTC.identity, ZKBTC.vk)
-    assert labels.show(other) == "n of zkBTC"
+    assert labels.format_token(other) == "n of zkBTC"
 
 
 def test_unknown_pool_is_called_a_pool(labels: Labels) -> None:
     with pytest.raises(InvalidInput, match="no pool is called 'GOLD'"):
-        labels.find("GOLD", "pool")
+        labels.resolve_app("GOLD", "pool")
 
 
 def test_text_with_apps_and_contracts_gets_their_names(labels: Labels) -> None:
     labels.give("TOK", TOKEN)
-    assert labels.named(f"got 5 units of {TOKEN}") == "got 5 TOK"
+    assert labels.replace_ids_with_names(f"got 5 units of {TOKEN}") == "got 5 TOK"
     text = f"got 5 units of {ZKBTC}, no state of {TOKEN.contract.nft}, not {LOOKALIKE}"
-    assert labels.named(text) == f"got 5 sats of zkBTC, no state of n/TOK, not {LOOKALIKE}"
+    assert (
+        labels.replace_ids_with_names(text)
+        == f"got 5 sats of zkBTC, no state of n/TOK, not {LOOKALIKE}"
+    )
 
 
 def test_no_token_is_called_sats(labels: Labels) -> None:
@@ -152,7 +155,7 @@ def test_showing_a_name_compares_no_other_apps(monkeypatch: pytest.MonkeyPatch) 
     for number in range(50):
         labels.give(f"T{number}", _numbered(number))
     monkeypatch.setattr(App, "__eq__", lambda a, b: compared.append(a) or equal(a, b))
-    assert labels.show(_numbered(49)) == "T49"
+    assert labels.format_token(_numbered(49)) == "T49"
     assert len(compared) <= 2
 
 
@@ -164,9 +167,9 @@ def test_an_app_is_shown_by_the_first_name_that_fits(seed: int) -> None:
 
     def scanned(app: App) -> str:
         for name in labels.names:
-            if labels.find(name) == app:
+            if labels.resolve_app(name) == app:
                 return name
-            if labels.find(name) == app.contract.token:
+            if labels.resolve_app(name) == app.contract.token:
                 return f"{app.tag} of {name}"
         return str(app)
 
@@ -179,7 +182,7 @@ def test_an_app_is_shown_by_the_first_name_that_fits(seed: int) -> None:
             labels.read()
         else:
             labels.give(f"T{number}", dice.choice(apps))
-        assert [labels.show(app) for app in apps] == [scanned(app) for app in apps]
+        assert [labels.format_token(app) for app in apps] == [scanned(app) for app in apps]
 
 
 def test_the_file_is_parsed_only_after_another_program_changed_it(
@@ -188,11 +191,11 @@ def test_the_file_is_parsed_only_after_another_program_changed_it(
     other, parsed, parse = Labels(DiskStore.open(tmp_path), ZKBTC), list[str](), App.from_text
     monkeypatch.setattr(App, "from_text", lambda text: parsed.append(text) or parse(text))
     for name in ("A", "B", "C"):
-        assert labels.taken(name) is None
+        assert labels.find_name_holder(name) is None
         labels.give(name, TOKEN)
     assert parsed == []
     other.give("D", LOOKALIKE)
-    assert labels.taken("d") == ("D", LOOKALIKE)
+    assert labels.find_name_holder("d") == ("D", LOOKALIKE)
 
 
 def calls_to_name_one_more(known: int) -> int:
@@ -218,15 +221,15 @@ def test_names_given_one_by_one_are_known_as_if_read_from_the_file(steps) -> Non
     labels = Labels(MemoryStore(), ZKBTC)
     apps = [TOKEN, TOKEN.contract.nft, LOOKALIKE, ZKBTC]
     for name, number, free in steps:
-        taken = labels.taken(name)
+        taken = labels.find_name_holder(name)
         if taken is None or taken[1] == apps[number]:
             labels.give(name, apps[number])
         elif free:
             labels.pass_on(taken[0])
     read = Labels(labels.store, ZKBTC)
     # Further names of zkBTC are not stored.
-    assert read.names == ("zkBTC", *(n for n in labels.names if labels.find(n) != ZKBTC))
-    assert [read.show(app) for app in apps] == [labels.show(app) for app in apps]
+    assert read.names == ("zkBTC", *(n for n in labels.names if labels.resolve_app(n) != ZKBTC))
+    assert [read.format_token(app) for app in apps] == [labels.format_token(app) for app in apps]
     for name, _number, _free in steps:
         similar = [each for each in labels.names if fold_lookalikes(each) == fold_lookalikes(name)]
         assert list(labels.resembling(name)) == similar
@@ -240,5 +243,5 @@ def test_an_unknown_name_leads_to_the_teachers_new_one():
     newest = class_names.ClassNames({}, {"POOL@teacher": App("t", b"1" * 32, bytes(32))})
     labels.fetch_class = lambda: store.write(class_names.FILE, newest.serialize())
     with pytest.raises(InvalidInput) as caught:
-        labels.contract("POOL")
+        labels.resolve_contract("POOL")
     assert caught.value.hint.startswith("did you mean POOL@teacher?")

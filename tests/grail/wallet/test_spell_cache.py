@@ -292,10 +292,10 @@ def open_session(net, tmp_path, monkeypatch):
 
 def assert_same_as_uncached(net, ledger: Ledger) -> None:
     uncached = Ledger(ledger.node, ledger.network, net.session.zkbtc, ledger.bundles.values())
-    net.portal.call(uncached.follow)
+    net.portal.call(uncached.follow_node)
     assert ledger.state_hash() == uncached.state_hash()
-    for tx in uncached.newest():
-        assert ledger.verdict(tx.txid) == uncached.verdict(tx.txid)
+    for tx in uncached.iter_newest_first():
+        assert ledger.get_verdict(tx.txid) == uncached.get_verdict(tx.txid)
 
 
 def test_a_new_session_verifies_only_new_proofs(net, open_session) -> None:
@@ -318,8 +318,8 @@ def test_the_cache_survives_an_undo_and_a_reorg(net, open_session) -> None:
         session, _ = open_session()
     net.wallet("alice").issue(6, "NEW")
     net.mine(2)
-    net.portal.call(session.ledger.follow)  # to this session, the undo is a reorg
-    assert session.ledger.verdict(undone) is None
+    net.portal.call(session.ledger.follow_node)  # to this session, the undo is a reorg
+    assert session.ledger.get_verdict(undone) is None
     assert_same_as_uncached(net, session.ledger)
     assert open_session()[1] == 1
 

@@ -72,7 +72,7 @@ def test_Z21_errors_name_secret_values_and_never_show_them() -> None:
 def test_the_outermost_statement_names_the_line() -> None:
     circuit = Circuit()
     x = circuit.private("x")
-    with circuit.statement("the whole does not hold", x=x):
+    with circuit.open_statement("the whole does not hold", x=x):
         UInt.checked(x, 4).assert_less(9)
     with pytest.raises(Unsatisfied, match="the whole does not hold"):
         circuit.solve([9])
@@ -88,7 +88,7 @@ def test_Z5_a_wire_that_nothing_bears_on_is_seen() -> None:
     used.assert_equal(7)
     squared * squared  # a product that nothing uses
     private.assert_equal(repeated)  # a private input that merely repeats it
-    with circuit.typing():
+    with circuit.mark_type_checks():
         Bool.checked(typed)
     given = {wire for field in (used, squared, repeated, typed) for wire in field.terms}
     assert circuit.touched(given).intersection(given) == set(used.terms)
@@ -157,7 +157,7 @@ def test_a_repeated_circuit_is_the_one_that_is_written_out() -> None:
     def made(use: Callable[[Circuit, Field, Field], Field]) -> Circuit:
         circuit = Circuit()
         a, b = circuit.private("a"), circuit.private("b", secret=True)
-        with circuit.statement("is not allowed"):
+        with circuit.open_statement("is not allowed"):
             first = circuit.materialise(use(circuit, a, b))
             (use(circuit, first, a) * 7).assert_zero()
         assert first.secret

@@ -28,7 +28,7 @@ CONTEXT = {"grail:network": "00", "grail:operator": "01"}
 
 @pytest.fixture(scope="module")
 def authority():
-    return Authority.draw(read_system_clock())
+    return Authority.generate(read_system_clock())
 
 
 @pytest.fixture(scope="module")
@@ -51,7 +51,7 @@ def key(service):
 
 
 def module(authority, image=IMAGE):
-    return Module(EmulatedModule.draw(authority, {0: image, 1: image, 2: image}).answer)
+    return Module(EmulatedModule.generate(authority, {0: image, 1: image, 2: image}).answer)
 
 
 def aws(service, key, **others):
@@ -146,7 +146,7 @@ def test_P22_an_empty_first_page_of_grants_is_rejected(service, authority, key, 
 
 
 def test_the_host_cannot_stand_for_the_key_service(service, authority, key):
-    other = Authority.draw(read_system_clock())
+    other = Authority.generate(read_system_clock())
     with pytest.raises(InvalidInput, match="not the one that the configuration names"):
         enclave(service, authority, key, root=other.root_pem.decode())
     with pytest.raises(Unavailable, match="CERTIFICATE_VERIFY_FAILED"):

@@ -52,9 +52,9 @@ def document(module: EmulatedModule) -> bytes:
 
 @pytest.mark.parametrize("years", YEARS)
 def test_a_new_networks_certificates_are_valid_for_any_verifier(years):
-    authority = Authority.draw(read_system_clock())
+    authority = Authority.generate(read_system_clock())
     then = read_system_clock() + years * YEAR + timedelta(days=1)
-    module = EmulatedModule.draw(authority, MEASUREMENT.pcrs)
+    module = EmulatedModule.generate(authority, MEASUREMENT.pcrs)
     module.clock = lambda: then
     assert attested(document(module), Root.from_pem(authority.root_pem)).time.year == then.year
     for each in (
@@ -65,8 +65,8 @@ def test_a_new_networks_certificates_are_valid_for_any_verifier(years):
 
 
 def test_A11_an_emulated_leaf_still_expires_and_so_do_the_authorities_of_other_roots():
-    authority = Authority.draw(read_system_clock())
-    module = EmulatedModule.draw(authority, MEASUREMENT.pcrs)
+    authority = Authority.generate(read_system_clock())
+    module = EmulatedModule.generate(authority, MEASUREMENT.pcrs)
     leaf = module._get_or_renew_leaf(read_system_clock())
     module.clock, module._get_or_renew_leaf = (
         lambda: read_system_clock() + timedelta(hours=4),
@@ -89,8 +89,8 @@ def stored(tmp_path_factory):
     for years in YEARS:
         folder = tmp_path_factory.mktemp("kms")
         with certificates_made(years):
-            authority = Authority.draw(read_system_clock())
-            module = EmulatedModule.draw(authority, MEASUREMENT.pcrs)
+            authority = Authority.generate(read_system_clock())
+            module = EmulatedModule.generate(authority, MEASUREMENT.pcrs)
             kms_service.create_settings(folder, authority, 0)
         servers.append(server := kms_service.KmsServer(folder))
         server.start()

@@ -41,7 +41,7 @@ SLEEP = "import time; print('up', flush=True); time.sleep(600)"
 def backend(tmp_path):
     made = ProcessBackend(tmp_path)
     yield made
-    for process in made.processes():
+    for process in made.list_processes():
         process.signal(signal.SIGKILL)  # the first process of a namespace ignores SIGTERM
     made.close()
 
@@ -63,7 +63,7 @@ def commands(image, tmp_path):
 def start(backend, commands):
     with backend.starting_enclaves(commands):
         pass
-    return backend.processes()
+    return backend.list_processes()
 
 
 def fork(backend, commands):
@@ -92,7 +92,7 @@ drawn.append(ec.generate_private_key(ec.SECP384R1()).private_numbers().private_v
 def test_A12_enclaves_draw_different_numbers_although_their_parent_drew_some(backend, commands):
     fork(backend, commands(*[f"{DRAW}\nprint(*drawn)"] * 3, imports=DRAW))
     assert [code_of(backend, node) for node in "abc"] == [0, 0, 0]
-    assert len({each for node in "abc" for each in backend.logs(node).split()}) == 3 * 4
+    assert len({each for node in "abc" for each in backend.read_logs(node).split()}) == 3 * 4
 
 
 LISTEN = f"""
@@ -120,7 +120,7 @@ def test_an_enclave_reaches_no_file_and_no_socket_of_another_one(backend, comman
     wait_for_up(backend, "a")
     (tmp_path / "b" / "go").touch()
     assert code_of(backend, "b") == 0
-    files, connected = json.loads(backend.logs("b"))
+    files, connected = json.loads(backend.read_logs("b"))
     assert (sorted(files["."]), files["/run"]) == (["image", "run"], ["go"])
     assert connected == errno.ECONNREFUSED
 
@@ -149,11 +149,14 @@ def test_each_enclave_ends_by_itself_with_its_own_code_and_log(backend, commands
     parent = parent_of(c.pid)
     bubblewrap = parent_of(parent)
     assert [code_of(backend, node) for node in "ab"] == [3, 1]
-    assert (backend.logs("a"), backend.logs("b").splitlines()[-1]) == ("", "ValueError: broken")
+    assert (backend.read_logs("a"), backend.read_logs("b").splitlines()[-1]) == (
+        "",
+        "ValueError: broken",
+    )
     backend.kill("c")
     assert code_of(backend, "c") == -signal.SIGKILL
     assert d.alive
-    assert backend.exit_code("d/enclave") is None
+    assert backend.get_exit_code("d/enclave") is None
     backend.kill("d")
     gone(parent, bubblewrap)
 
@@ -173,11 +176,11 @@ def test_an_enclave_is_listed_behind_its_host_and_can_be_paused(backend, command
     with backend.starting_enclaves(commands(SLEEP, SLEEP)):
         backend.start("a", {"host": ["sleep", "600"]})
     skip_if_not_forked(backend)
-    enclave, host = backend.named("a")
+    enclave, host = backend.find_processes("a")
     assert (enclave.name, host.name) == ("a/enclave", "a/host")
-    assert ProcessBackend.attach(backend.folder).processes() == backend.processes()
+    assert ProcessBackend.attach(backend.folder).list_processes() == backend.list_processes()
     backend.pause("a/enclave")
-    assert [each.name for each in backend.processes() if each.paused] == ["a/enclave"]
+    assert [each.name for each in backend.list_processes() if each.paused] == ["a/enclave"]
     with (
         pytest.raises(InvalidInput, match="a/enclave is running already"),
         backend.starting_enclaves({"a": ["true"]}),
@@ -246,7 +249,7 @@ def test_an_error_before_the_start_lets_no_enclave_run(backend, commands, tmp_pa
         raise KeyboardInterrupt
     (bubblewrap,) = backend._forking
     bubblewrap.wait(20)
-    assert backend.processes() == []
+    assert backend.list_processes() == []
     assert list(tmp_path.glob("*/ran")) == []
 
 

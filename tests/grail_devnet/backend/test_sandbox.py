@@ -62,8 +62,8 @@ def inside(request: pytest.FixtureRequest, image: Image, run_folder: Path) -> In
                 pass
             if request.param == "forked":
                 skip_if_not_forked(backend)
-            assert backend._children["probe/enclave"].wait(30) == 0, backend.logs("probe")
-            return json.loads(backend.logs("probe"))
+            assert backend._children["probe/enclave"].wait(30) == 0, backend.read_logs("probe")
+            return json.loads(backend.read_logs("probe"))
         finally:
             backend.stop()
             backend.close()
@@ -179,14 +179,14 @@ def test_D18_D12_the_backend_knows_the_confined_process_itself(
     try:
         backend.start("a", {"host": ["sleep", "600"]})
         backend.start("a", {"enclave": confined(image, run_folder, SLEEP)}, behind=True)
-        enclave, host = backend.processes()
+        enclave, host = backend.list_processes()
         assert (enclave.name, host.name) == ("a/enclave", "a/host")
         monitor = backend._children["a/enclave"]
         wait_for_up(backend, "a/enclave")
         assert enclave.pid != monitor.pid
         assert enclave.alive
         assert enclave.memory > 1_000_000
-        assert [p.pid for p in ProcessBackend.attach(run_folder.parent).processes()] == [
+        assert [p.pid for p in ProcessBackend.attach(run_folder.parent).list_processes()] == [
             enclave.pid,
             host.pid,
         ]
@@ -211,7 +211,7 @@ def test_D18_kill_9_of_bubblewrap_ends_its_child(image: Image, run_folder: Path)
     backend = ProcessBackend(run_folder.parent)
     try:
         backend.start("a", {"a": confined(image, run_folder, SLEEP)})
-        (enclave,) = backend.processes()
+        (enclave,) = backend.list_processes()
         wait_for_up(backend, "a")
         assert enclave.alive
         backend._children["a/a"].kill()
@@ -232,10 +232,10 @@ def test_a_confined_command_that_fails_is_known_by_its_monitor(run_folder: Path)
         missing = run_folder / "missing"
         command = FOUND.confined(["/image/nothing"], {}, readable={missing: "/x"}, writable={})
         backend.start("a", {"a": command})
-        (process,) = backend.processes()
+        (process,) = backend.list_processes()
         assert backend._children["a/a"].wait(5) != 0
         assert not process.alive
-        assert str(missing) in backend.logs("a")
+        assert str(missing) in backend.read_logs("a")
     finally:
         backend.stop()
         backend.close()

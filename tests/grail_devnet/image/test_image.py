@@ -36,7 +36,7 @@ def copies(image: Image, tmp_path: Path) -> Iterator[Copies]:
 
 def not_let_in(image: Image, running: Measurement, index: int) -> None:
     """The right one is let in, and this one is not, by the register that differs first."""
-    right = image.measurement(CONFIG)
+    right = image.build_measurement(CONFIG)
     policy = Policy(Root.from_pem(AUTHORITY.root_pem), (right,))
     assert asked(policy, right).pcrs[CONFIGURATION] == right.pcrs[CONFIGURATION]
     with pytest.raises(AttestationInvalid) as caught:
@@ -53,7 +53,7 @@ PLATFORM, APPLICATION = {0, 1}, {0, 2}
 def one_byte(image: Image, copies: Copies, path: str, registers: set[int]) -> None:
     changed = measure_image(copies.with_bytes(path))
     assert {i for i in range(3) if changed.pcrs[i] != image.pcrs[i]} == registers, path
-    not_let_in(image, changed.measurement(CONFIG), 0)
+    not_let_in(image, changed.build_measurement(CONFIG), 0)
 
 
 def test_A2_one_changed_byte_of_the_enclaves_code(image: Image, copies: Copies) -> None:
@@ -92,19 +92,21 @@ def test_A2_one_changed_byte_of_the_interpreter(image: Image, copies: Copies) ->
 
 
 def test_A2_A13_one_changed_byte_of_the_configuration(image: Image) -> None:
-    other = image.measurement(flipped(CONFIG))
-    assert {i for i, pcr in other.pcrs.items() if pcr != image.measurement(CONFIG).pcrs[i]} == {16}
+    other = image.build_measurement(flipped(CONFIG))
+    assert {
+        i for i, pcr in other.pcrs.items() if pcr != image.build_measurement(CONFIG).pcrs[i]
+    } == {16}
     not_let_in(image, other, CONFIGURATION)
 
 
 def test_A2_A13_a_configuration_that_nobody_measured(image: Image) -> None:
     """Documents carry locked registers alone: a module without PCR16 is not let in."""
-    not_let_in(image, image.measurement(), CONFIGURATION)
+    not_let_in(image, image.build_measurement(), CONFIGURATION)
 
 
 def test_A16_an_image_that_is_dropped_from_the_policy(image: Image, copies: Copies) -> None:
-    old = image.measurement()
-    new = measure_image(copies.with_bytes("app/grail/codec.py")).measurement()
+    old = image.build_measurement()
+    new = measure_image(copies.with_bytes("app/grail/codec.py")).build_measurement()
     root = Root.from_pem(AUTHORITY.root_pem)
     both, later = Policy(root, (old, new)), Policy(root, (new,))
     for each in (old, new):
@@ -140,7 +142,7 @@ def _moved(folder: Path) -> None:
 def test_A2_a_file_more_or_less_another_name_or_mode(
     image: Image, copies: Copies, edit: Callable[[Path], None]
 ) -> None:
-    not_let_in(image, measure_image(copies.of(edit)).measurement(CONFIG), 0)
+    not_let_in(image, measure_image(copies.of(edit)).build_measurement(CONFIG), 0)
 
 
 def test_A2_links_and_devices_are_not_measured(copies: Copies) -> None:

@@ -36,7 +36,7 @@ def test_a_refusal_stands_where_it_was_made() -> None:
         net.mine(6)
         session = net.session
         attack = net.portal.call(attacks.inflated_mint, session, deposit)
-        hosts = session.ranked(session.context().roster.keys)
+        hosts = session.open_transport(session.context().roster.keys)
         net.portal.call(attacks.ask, session, attack, hosts, 4)
         trace = net.trace()
         assert set(trace.refusals.values()) == {"TurnstileBroken"}

@@ -37,7 +37,12 @@ def build_peg_out_request(net, wallet, sats):
     coins = [coin for coin in session.usable(wallet.script) if coin.charms]
     funding = Purse(coins, wallet.script, 2)
     draft = draft_peg_out(
-        context, session.apps.zkbtc, session.vault(), funding, burn=sats, pay_to=wallet.script
+        context,
+        session.apps.zkbtc,
+        session.list_vault_coins(),
+        funding,
+        burn=sats,
+        pay_to=wallet.script,
     )
     return net.portal.call(session.request, draft.prove(), wallet.inner.account)
 
@@ -193,7 +198,7 @@ def test_random_kills_during_payments_lose_nothing(kills, attested, monkeypatch)
             assert ask_for_vote(net, victim, conflicting) in ("RivalVoted", "OutpointTaken")
             net.mine()
             assert alice.balance()[net.zkbtc] == expected_balance
-            assert sum(coin.sats for coin in net.session.vault()) == expected_balance
+            assert sum(coin.sats for coin in net.session.list_vault_coins()) == expected_balance
     print(dict(saboteur.kills))
     assert saboteur.kills.total() == kills
     assert {len(families) for families in saboteur.signed_by_outpoint.values()} == {1}

@@ -42,7 +42,9 @@ def test_a_stuck_reindex_is_an_error(monkeypatch):
 @pytest.mark.parametrize("megabytes", [30, 30_000])
 def test_a_node_that_ends_on_a_full_disk_says_so(monkeypatch, tmp_path, megabytes):
     monkeypatch.setattr("shutil.disk_usage", lambda _: SimpleNamespace(free=megabytes * 10**6))
-    backend = SimpleNamespace(folder=tmp_path, exit_code=lambda _: 1, logs=lambda _: "Error")
+    backend = SimpleNamespace(
+        folder=tmp_path, get_exit_code=lambda _: 1, read_logs=lambda _: "Error"
+    )
     with pytest.raises(Unavailable) as caught:
         anyio.run(bitcoind_process.wait_until_up, None, backend)
     assert ("MB free" in caught.value.hint) == (megabytes == 30)

@@ -24,7 +24,7 @@ def test_D18_security_modules_that_ended_are_said_and_started_again(tmp_path: Pa
     """Else every enclave loses its links within the hour, and all seems well until then."""
     tmp_path.chmod(0o700)
     socket, kept = tmp_path / "run" / "m", tmp_path / "module.json"
-    made = EmulatedModule.draw(Authority.draw(read_system_clock()), {})
+    made = EmulatedModule.generate(Authority.generate(read_system_clock()), {})
     made.save(kept)
     url, nobody = "http://127.0.0.1:9", tmp_path / "none"
     file = NetworkFile("lab", tmp_path, "regtest", url, nobody, nobody, (), (1, 1), "t")
@@ -32,7 +32,7 @@ def test_D18_security_modules_that_ended_are_said_and_started_again(tmp_path: Pa
 
     async def status() -> str:
         async with Node(url, nobody) as node:
-            return str(await gather(file, bytes(32), 1, node, backend.processes()))
+            return str(await gather(file, bytes(32), 1, node, backend.list_processes()))
 
     async def asked() -> str:
         with anyio.fail_after(20):

@@ -55,7 +55,7 @@ def test_R14_one_that_is_cut_off_is_waited_for_once(
     operators = [each for each in made.file.operators if each.key in roster.keys]
 
     async def answers(operator: Operator) -> bool:
-        return bool(await roster_change._make_enclave_client(operator).status())
+        return bool(await roster_change._make_enclave_client(operator).fetch_status())
 
     async def ready(made: RosterChange) -> set[XOnlyKey]:
         found = await made._poll_until_ready(operators, [roster], answers, "there")

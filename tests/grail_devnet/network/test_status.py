@@ -45,7 +45,7 @@ def _check_unknown(tmp_path: Path, url: str) -> None:
 
 def create_cluster(folder: Path, url: str = "") -> Operator:
     ensure_private_folder(folder / "hosts")
-    socket = StateFolder(folder).socket("operator-01.a")
+    socket = StateFolder(folder).get_socket_path("operator-01.a")
     return Operator("operator-01", XOnlyKey(b"\x01" * 32), url, socket, ("zone-a", "zone-b"))
 
 

@@ -74,7 +74,7 @@ def test_R1_A2_changed_code_gets_no_link_and_no_seat() -> None:
     other = replace(settings, attesting=attesting(fresh_seconds=61))
     impostors = [
         (module(settings, CHANGED), "PcrUnaccepted"),
-        (module(settings, authority=Authority.draw(read_system_clock())), "RootUnknown"),
+        (module(settings, authority=Authority.generate(read_system_clock())), "RootUnknown"),
         (module(other), "PcrUnaccepted"),
     ]
     for own, name in impostors:
@@ -92,7 +92,7 @@ def test_R1_A2_changed_code_gets_no_link_and_no_seat() -> None:
 def test_A2_a_register_that_is_not_in_the_document_is_none() -> None:
     """The configuration's register was never locked, so the document does not have it."""
     towns = Towns.of()
-    towns.add(own=Module(EmulatedModule.draw(AUTHORITY, PCRS).answer))
+    towns.add(own=Module(EmulatedModule.generate(AUTHORITY, PCRS).answer))
     refused("PcrUnaccepted", towns.dial, 4, 0)
 
 

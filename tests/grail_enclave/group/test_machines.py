@@ -17,7 +17,7 @@ def machine(towns: Towns) -> EmulatedModule:
     """A machine, and its first module."""
     text = towns.configuration.to_json().encode()
     measured = {**PCRS, pcr.CONFIGURATION: pcr.measured(text)}
-    return EmulatedModule.draw(AUTHORITY, measured, clock=towns.date)
+    return EmulatedModule.generate(AUTHORITY, measured, clock=towns.date)
 
 
 def station_on(towns: Towns, one: EmulatedModule, number: int) -> Station:

@@ -101,7 +101,7 @@ def test_S33_a_wide_parent_costs_no_hash_for_each_input(
     psbt, request = shared.psbt(built), shared.request(built)
     look_alike = TxIn(OutPoint(Txid(bytes(32)), 0), witness=(bytes(64),))
     inputs = tuple(replace(look_alike, outpoint=OutPoint(Txid(bytes(32)), n)) for n in range(129))
-    guarded = TxOut(1_000, shared.context.guard(shared.zkbtc).script_pubkey)
+    guarded = TxOut(1_000, shared.context.get_guarded_address(shared.zkbtc).script_pubkey)
     spell = next(out for out in built.tx.outputs if out.script[:1] == b"\x6a")
     wide = Tx(2, inputs, (*built.spent_outputs, guarded, guarded, spell), 0)
     spends = tuple(

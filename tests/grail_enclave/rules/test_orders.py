@@ -69,9 +69,9 @@ def test_G3_nobody_passes_for_another_owner(desk, monkeypatch: pytest.MonkeyPatc
 
 def test_G7_shares_in_an_order_go_to_nobody_else(desk, monkeypatch: pytest.MonkeyPatch) -> None:
     net, app, alice, mallory = desk
-    known = AppOnChain.known_tokens
+    known = AppOnChain.find_known_tokens
     monkeypatch.setattr(
-        AppOnChain, "known_tokens", lambda self: known(self) | {self.contract.token}
+        AppOnChain, "find_known_tokens", lambda self: known(self) | {self.contract.token}
     )
     alice.place(app, {"TICKET": 5, "DESK": 400}, least=1)
     net.mine()

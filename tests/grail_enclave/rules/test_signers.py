@@ -167,7 +167,7 @@ def test_G13_an_input_that_only_looks_signed_takes_no_anchor_away(stamped: Stamp
     """All its inputs lie at an address of the group key: the one that it signed counts."""
     world = stamped.world
     false = stamped.published(0)
-    guard, record = world.context.guard(world.zkbtc), world.context.record
+    guard, record = world.context.get_guarded_address(world.zkbtc), world.context.record
     spent = [TxOut(1_000, guard.script_pubkey)] * len(false.inputs)
     for index in range(len(spent)):
         false = false.with_witness(index, (bytes(64),))

@@ -106,7 +106,7 @@ def too_early(world: World) -> tuple[World, Tx]:
 def before_the_record(world: World) -> tuple[World, Tx]:
     """Sats at what would be the vault's address, by a spell from before there was a roster: nobody
     knew then that the address is guarded, so it counts as any other."""
-    vault = world.context.guard(world.zkbtc).script_pubkey
+    vault = world.context.get_guarded_address(world.zkbtc).script_pubkey
     early = branch(world, world.deployed_at - 1)
     coin = early.give(ALICE, 50_000)
     known = Context(world.network, Record(world.zkbtc), early.chain.height + 1, bundles(world))

@@ -217,14 +217,14 @@ def folder() -> Iterator[Path]:
 
 @pytest.fixture
 def authority(folder: Path) -> Authority:
-    made = Authority.draw(read_system_clock())
+    made = Authority.generate(read_system_clock())
     made.save(folder)
     return made
 
 
 @pytest.fixture
 def module(folder: Path, authority: Authority) -> Iterator[Module]:
-    EmulatedModule.draw(authority, MEASUREMENT.pcrs).save(folder / "module.json")
+    EmulatedModule.generate(authority, MEASUREMENT.pcrs).save(folder / "module.json")
     path = folder / "run" / "nsm"
     (folder / "run").mkdir(mode=0o700)
     command = build_module_command(
@@ -302,9 +302,9 @@ def test_A14_bytes_that_are_no_request(folder: Path, module: Module) -> None:
 def test_A17_each_devnet_draws_its_own_root_in_private_files(
     folder: Path, authority: Authority
 ) -> None:
-    other = Authority.draw(read_system_clock())
+    other = Authority.generate(read_system_clock())
     assert Root.from_pem(other.root_pem) != Root.from_pem(authority.root_pem)
-    EmulatedModule.draw(authority, MEASUREMENT.pcrs).save(folder / "module.json")
+    EmulatedModule.generate(authority, MEASUREMENT.pcrs).save(folder / "module.json")
     for name in ("authority.json", "module.json", "root.pem"):
         assert (folder / name).stat().st_mode & 0o777 == 0o600
     assert Authority.load(folder).root_pem == authority.root_pem
@@ -316,7 +316,7 @@ def test_A17_each_devnet_draws_its_own_root_in_private_files(
 
 
 def test_A17_another_devnets_root_has_another_key(authority: Authority) -> None:
-    roots = [each.zone.chain[0] for each in (authority, Authority.draw(read_system_clock()))]
+    roots = [each.zone.chain[0] for each in (authority, Authority.generate(read_system_clock()))]
     assert roots[0].subject == roots[1].subject
     assert roots[0].public_key() != roots[1].public_key()
 
@@ -352,7 +352,7 @@ def test_one_process_serves_each_enclave_its_own_module(folder: Path, authority:
     (folder / "run").mkdir(mode=0o700)
     arguments, sockets = [], []
     for name in ("a", "b"):
-        EmulatedModule.draw(authority, MEASUREMENT.pcrs).save(folder / f"{name}.json")
+        EmulatedModule.generate(authority, MEASUREMENT.pcrs).save(folder / f"{name}.json")
         sockets.append(folder / "run" / name / "s")
         arguments += ["--socket", str(sockets[-1]), "--module", str(folder / f"{name}.json")]
     command = build_module_command("grail_devnet.nsm", *arguments)
@@ -394,7 +394,7 @@ def test_A17_a_modules_file_that_unlocks_the_platforms_registers(
 ) -> None:
     import json
 
-    EmulatedModule.draw(authority, MEASUREMENT.pcrs).save(folder / "module.json")
+    EmulatedModule.generate(authority, MEASUREMENT.pcrs).save(folder / "module.json")
     body = json.loads((folder / "module.json").read_text())
     (folder / "module.json").write_text(json.dumps({**body, "locked": locked}))
     with pytest.raises(InvalidInput, match=r"module module\.json"):
@@ -408,7 +408,7 @@ CONFIGURATION_FILE = b'{"quorum": 12}'
 
 def held(authority: Authority, pcrs: dict[int, bytes]) -> Module:
     """A module in memory that holds these registers."""
-    return Module(EmulatedModule.draw(authority, {**MEASUREMENT.pcrs, **pcrs}).answer)
+    return Module(EmulatedModule.generate(authority, {**MEASUREMENT.pcrs, **pcrs}).answer)
 
 
 def test_A13_a_measured_configuration_is_compared(authority: Authority) -> None:

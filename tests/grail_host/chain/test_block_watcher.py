@@ -85,6 +85,6 @@ def test_a_failed_poll_is_repeated_after_its_pause_or_a_change():
 def test_the_quick_polls_for_a_starting_enclave_do_not_reach_the_node():
     follower = AsyncMock()
     enclave = AsyncMock()
-    enclave.status.side_effect = Unavailable(STARTING_MESSAGE)
+    enclave.fetch_status.side_effect = Unavailable(STARTING_MESSAGE)
     assert anyio.run(BlockWatcher(follower, enclave, ChangeSignal()).poll) < 1
     follower.fetch_synced_status.assert_not_called()

@@ -91,7 +91,7 @@ def test_R14_hosts_of_operators_that_came_later_are_found(world: Rosters) -> Non
     async def main() -> None:
         keys = [KEYS[1].public, fresh_key(1).public]
         for count in (1, 2):
-            async with peers.ranked(keys[:count]) as transport:
+            async with peers.open_transport(keys[:count]) as transport:
                 for rank, key in enumerate(keys[:count]):
                     reply: Reply = await transport.ask(rank, Frame(frames.STATUS))
                     assert Status.from_fields(reply.unwrap()).key == key

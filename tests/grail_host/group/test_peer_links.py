@@ -73,7 +73,7 @@ def test_R8_each_pair_of_hosts_is_linked_however_they_are_called(form: str, keye
     hosts = [Host(form.format(n), "", key) for n, key in enumerate(keys)]
     begun = set[frozenset[int]]()
     for n, key in enumerate(keys):
-        own = Mock(status=AsyncMock(return_value=Mock(key=key)))
+        own = Mock(fetch_status=AsyncMock(return_value=Mock(key=key)))
         made = LinkRelay(own, Peers(hosts), f"http://127.0.0.1:800{n}")
         asyncio.run(made._ensure_transport())
         dialled = made._list_hosts_to_dial()
@@ -118,7 +118,7 @@ def test_S33_a_member_who_claims_the_url_of_another_does_not_end_that_link() -> 
 def test_an_enclave_that_has_not_started_is_asked_once_a_look() -> None:
     down = AsyncMock(side_effect=Unavailable("down"))
     hosts = [Host(f"http://127.0.0.1:{port}", "") for port in range(1, 17)]
-    made = LinkRelay(Mock(status=down, ask=down), Peers(hosts), "http://127.0.0.1:16")
+    made = LinkRelay(Mock(fetch_status=down, ask=down), Peers(hosts), "http://127.0.0.1:16")
     for looks in (1, 2):
         with pytest.raises(Unavailable):
             asyncio.run(made.run_tick())
@@ -311,7 +311,7 @@ def test_only_a_refused_link_is_tried_ever_less_often_and_each_error_is_logged_o
     caplog.set_level("INFO", "grail_host")
 
     class Own:
-        async def status(self) -> Any:
+        async def fetch_status(self) -> Any:
             return Mock(seats=[roster])
 
         async def ask(self, frame: Frame) -> Reply:
@@ -345,7 +345,7 @@ def test_only_a_refused_link_is_tried_ever_less_often_and_each_error_is_logged_o
 
 def test_R8_a_host_dials_by_the_new_key_of_its_restarted_enclave() -> None:
     before, peer, after = (XOnlyKey(bytes([n]) * 32) for n in (1, 2, 3))
-    own = Mock(status=AsyncMock(side_effect=[Mock(key=before), Mock(key=after)]))
+    own = Mock(fetch_status=AsyncMock(side_effect=[Mock(key=before), Mock(key=after)]))
     made = LinkRelay(own, Peers([Host("https://bob.invalid", "", peer)]), "https://127.0.0.1:1")
     for dialled in ([], [0]):
         asyncio.run(made._ensure_transport())

@@ -81,7 +81,7 @@ def test_the_state_of_enclave_and_node_and_the_names_in_the_docs(world, tmp_path
             assert not {"grail_enclave_height", "grail_alarm"} & down.keys()  # unknown is not 0
             async with served(tmp_path / "e.sock", world.enclave()):
                 found, text = await host.scrape(), (await host.get()).text
-                status = await host.process.enclave.status()
+                status = await host.process.enclave.fetch_status()
         expected = {
             "host_working": 1,
             "enclave_up": 1,

@@ -59,7 +59,7 @@ class Part:
 
 def unchanged(app):
     """A part that spends an app's pool, and makes it again as it was."""
-    pool = app.inner.now().pool
+    pool = app.inner.get_chain_state().pool
     return Part(app.contract, (pool,), (Payment(pool.output.script, pool.sats, pool.charms),))
 
 
@@ -77,7 +77,7 @@ class Thief:
         """The parts of an honest call: the app's, and then those of the apps that it uses."""
         self.wallet.portal.call(self.session.refresh)
         self.wallet.portal.call(app.inner.open_others)
-        method = app.inner.description.method(name)
+        method = app.inner.description.get_method(name)
         call = app.inner.prepared(method, app.inner.reader.read(method, given, {}))
         purse = Purse((), sender.inner.guarded_script if sender else self.script, self.session.rate)
         [planned] = draft_app_calls(
@@ -121,7 +121,7 @@ class Thief:
             draft.act(replace(part.act, pays=pays, signers=signers))
         minted = {part.contract.token: part.minted for part in parts}
         draft.spend(next(coin for coin in purse.coins if not coin.charms))
-        for token, units in draft.surplus(minted).items():
+        for token, units in draft.compute_surplus(minted).items():
             if units < 0:
                 draft.spend_units(purse, token, -units)
         draft.keep_rest(self.script, CARRIER, minted)

@@ -81,11 +81,11 @@ def campaign(folder: Path, seed: int, each: int) -> tuple[Counter[str], Counter[
     """Changes made and changes noticed, by kind; the configuration is a kind of its own."""
     made, noticed = Counter[str](), Counter[str]()
     with images(folder) as (image, copies):
-        right = image.measurement(CONFIGURATION)
+        right = image.build_measurement(CONFIGURATION)
         policy = Policy(Root.from_pem(AUTHORITY.root_pem), (right,))
         assert not refused(policy, right), "the image itself is turned away"
         for path in drawn(image, seed, each):
-            changed = measure_image(copies.with_bytes(path)).measurement(CONFIGURATION)
+            changed = measure_image(copies.with_bytes(path)).build_measurement(CONFIGURATION)
             made[kind(path)] += 1
             noticed[kind(path)] += refused(policy, changed)
             copies.close()
@@ -93,5 +93,5 @@ def campaign(folder: Path, seed: int, each: int) -> tuple[Counter[str], Counter[
             raw = bytearray(CONFIGURATION)
             raw[place] ^= 1 << place % 8
             made["configuration"] += 1
-            noticed["configuration"] += refused(policy, image.measurement(bytes(raw)))
+            noticed["configuration"] += refused(policy, image.build_measurement(bytes(raw)))
     return made, noticed

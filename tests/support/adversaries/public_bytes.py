@@ -11,7 +11,7 @@ class Seen:
     """A call's transaction: its coins, its bytes, and the fields of the pool that it leaves."""
 
     def __init__(self, net, app, receipt):
-        tx = net.portal.call(net.session.known, receipt.txid)
+        tx = net.portal.call(net.session.fetch_transaction, receipt.txid)
         self.raw, self.rate = tx.serialize(), net.session.fee_rate(None)
         self.spent = [txin.outpoint for txin in tx.inputs]
         self.paid = [(out.script, out.sats) for out in tx.outputs if out.sats]

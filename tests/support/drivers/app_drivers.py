@@ -79,7 +79,7 @@ class Simulated:
             if type_ is Price:
                 named[name] = PriceArgument(value, 0, self.chain.keys[0])
             elif kinds := get_hinted_coin_classes(type_):
-                named[name] = CoinRef(self.chain.layout.number(kinds[0]), value)
+                named[name] = CoinRef(self.chain.layout.get_kind_number(kinds[0]), value)
             else:
                 named[name] = self.ids.get(value, value)
         return named

@@ -63,7 +63,7 @@ def holding(text: str) -> list[int]:
 
 def wait_for_up(backend: ProcessBackend, name: str) -> None:
     deadline = time.monotonic() + 20
-    while "up" not in backend.logs(name):
+    while "up" not in backend.read_logs(name):
         assert time.monotonic() < deadline
         time.sleep(0.01)
 

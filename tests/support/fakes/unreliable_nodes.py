@@ -68,7 +68,7 @@ class HostLine:
             return shared
         own = copy.copy(shared)
         own.mempool = shared.mempool.copy()
-        own.mempool.remove(own.mempool.descendants(lacks))
+        own.mempool.remove(own.mempool.find_descendants(lacks))
         for other in filter(None, map(self.instead.get, lacks)):
             with suppress(Rejected):
                 own.relay.enter(JUDGE(own.relay, other))
@@ -166,7 +166,7 @@ class Nodes:
         """The unconfirmed transactions that depend on a spend of this output."""
         mempool = self.line.use(lambda bitcoin: bitcoin.mempool.copy())
         first = mempool.spenders.get(outpoint)
-        return mempool.descendants([] if first is None else [first])
+        return mempool.find_descendants([] if first is None else [first])
 
     # Blocks
 

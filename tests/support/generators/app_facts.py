@@ -41,7 +41,7 @@ def before(
 
 def after(described: Description, outcome: Outcome, known: Mapping[Fact, int]) -> list[int]:
     """All facts of the transaction that the outcome describes, in the circuit's order."""
-    way, value = outcome.way, outcome.value
+    way, value = outcome.way, outcome.evaluate_terms
     found = dict(known)
     count: dict[int, int] = {}
     for coin in way.coins:

@@ -38,7 +38,10 @@ def facts_of(
 def payouts(outcome: Outcome) -> Iterator[tuple[int, ...]]:
     """What the owner of each order gets: sats, then units by token."""
     for payout in outcome.way.payouts:
-        yield outcome.value(payout.sats), *(outcome.value(terms) for _, terms in payout.units)
+        yield (
+            outcome.evaluate_terms(payout.sats),
+            *(outcome.evaluate_terms(terms) for _, terms in payout.units),
+        )
 
 
 def transaction(
@@ -53,9 +56,14 @@ def transaction(
     """
     way, pool = outcome.way, outcome.way.coins[0]
     found = dict(facts)
-    found |= {Fact(Name.STATE, (OUT, 0, 0, i)): outcome.value(t) for i, t in enumerate(pool.fields)}
-    found |= {Fact(Name.UNITS, (OUT, 0, 0, ref)): outcome.value(t) for ref, t in pool.units}
-    found[Fact(Name.SATS, (OUT, 0, 0))] = outcome.value(pool.sats)
+    found |= {
+        Fact(Name.STATE, (OUT, 0, 0, i)): outcome.evaluate_terms(t)
+        for i, t in enumerate(pool.fields)
+    }
+    found |= {
+        Fact(Name.UNITS, (OUT, 0, 0, ref)): outcome.evaluate_terms(t) for ref, t in pool.units
+    }
+    found[Fact(Name.SATS, (OUT, 0, 0))] = outcome.evaluate_terms(pool.sats)
     rows = Fact(Name.ROWS, app.tokens)
     terms = 0 if app.escrow is None else len(app.escrow.fields)
     width = 3 + 2 * len(app.tokens) + terms

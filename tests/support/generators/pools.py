@@ -58,7 +58,7 @@ def draft_round_trip(
     tokens = {token.fe: token for token in (pool.asset_a, pool.asset_b)}
     chain = AppOnChain(described(Pool), pool.contract, context, pool.coin, tokens)
     to = int(pool.side(give) is Side.A)
-    method = described(Pool).method("swap")
+    method = described(Pool).get_method("swap")
     first = AppCall(chain, Asked(method, private={"amount": amount, "a_to_b": to}), _nobody)
     [plan] = draft_app_calls([first], purse, on_credit=True)
     back = Asked(method, private={"amount": plan.flows[pool.other(give)] // 2, "a_to_b": 1 - to})
@@ -67,7 +67,7 @@ def draft_round_trip(
 
 
 def _drafted(chain: AppOnChain, purse: Purse, action: str, given: dict[str, int]) -> Assembled:
-    asked = Asked(described(Pool).method(action), private=given)
+    asked = Asked(described(Pool).get_method(action), private=given)
     return draft_app_call(chain, asked, purse, _nobody, simulated=True).built
 
 

@@ -17,13 +17,15 @@ def check_equal_quotes(app, *, by_class=True, examples=15):
     @given(st.lists(TRADES, min_size=1, max_size=3))
     @example([(0, 0, 10**6), (1, 0, 10**8), (0, 1, 2**64 - 1)])
     def check(trades):
-        chain = app.inner.now()
+        chain = app.inner.get_chain_state()
         markets = [build(app.inner, chain) for build in (build_market_at, build_circuit_market)]
         assert (markets[0].trials is not None) == by_class
         for pair, side, units in trades:
-            markets = [each.each_pair()[pair % len(each.each_pair())] for each in markets]
+            markets = [
+                each.list_pair_markets()[pair % len(each.list_pair_markets())] for each in markets
+            ]
             assert markets[0] == markets[1]
-            fills = [market.tried(side, units) for market in markets]
+            fills = [market.try_sell(side, units) for market in markets]
             runs = [fill and fill.run._replace(then=None, other_tokens=()) for fill in fills]
             assert runs[0] == runs[1]
             if fills[0]:

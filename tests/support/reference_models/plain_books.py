@@ -144,15 +144,15 @@ def check_books(net: Connection, burned: int = 0) -> Books:
     net.portal.call(session.refresh)
     books = read(_node(net))
     zkbtc = net.zkbtc.to_cbor()
-    vault = books.plain(session.context().guard(session.zkbtc).script_pubkey.hex())
+    vault = books.plain(session.context().get_guarded_address(session.zkbtc).script_pubkey.hex())
     units = books.units(zkbtc)
     assert books.burned[zkbtc] == burned, f"{books.burned[zkbtc]} units burned, told {burned}"
     assert vault == units + burned, f"vault {vault} sats, {units} units and {burned} burned"
     theirs = net.portal.call(_scanned, net)
     assert theirs.state_hash() == session.ledger.state_hash(), "a fresh scan sees other charms"
     for wallet in net.wallets():
-        mine = session.ledger.coins(wallet.script)
-        assert mine == theirs.coins(wallet.script), f"{wallet.name}: a fresh scan differs"
+        mine = session.ledger.list_coins(wallet.script)
+        assert mine == theirs.list_coins(wallet.script), f"{wallet.name}: a fresh scan differs"
         confirmed = {
             (str(coin.outpoint.txid), coin.outpoint.vout): (
                 coin.sats,
@@ -167,7 +167,7 @@ def check_books(net: Connection, burned: int = 0) -> Books:
             for at, held in books.coins.items()
             if held.script == script
         }
-        unspent = {at for at in listed if session.ledger.spender(_outpoint(at)) is None}
+        unspent = {at for at in listed if session.ledger.get_spender(_outpoint(at)) is None}
         assert confirmed == {at: listed[at] for at in unspent}, f"{wallet.name}: coins differ"
     return books
 
@@ -176,7 +176,7 @@ async def _scanned(net: Connection) -> Ledger:
     """A ledger that reads the whole chain now."""
     mine = net.session.ledger
     fresh = Ledger(mine.node, mine.network, net.session.zkbtc, mine.bundles.values())
-    await fresh.follow()
+    await fresh.follow_node()
     return fresh
 
 

@@ -24,7 +24,7 @@ def find_amounts(texts, names):
 
 def check_round_trip(net, labels, show):
     """Parse each amount in the texts of `show()` back to its units. Returns their number."""
-    names = [labels.show(token) for token in labels.decimals]
+    names = [labels.format_token(token) for token in labels.decimals]
     if not names:
         return 0
     amounts = find_amounts(show(), names)

@@ -281,7 +281,7 @@ def circuit_says(
 def _read(
     method: Compiled, outcome: Outcome, state: Mapping[str, Any], trees: Sequence[Tree]
 ) -> Result | Refused:
-    way, value, coins = outcome.way, outcome.value, []
+    way, value, coins = outcome.way, outcome.evaluate_terms, []
 
     def holds(coin: Any) -> tuple[int, int, int]:
         own = sum(value(terms) for ref, terms in coin.units if ref == OWN)

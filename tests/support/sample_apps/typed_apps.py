@@ -54,17 +54,17 @@ def app_with(type_):
 
 
 def by_shell(app, reader, text):
-    method = app.description.method("put")
+    method = app.description.get_method("put")
     return reader.read(method, (), from_shell(method, [f"value={text}"])[1]).private["value"]
 
 
 def by_api(app, reader, text):
-    method = app.description.method("put")
+    method = app.description.get_method("put")
     return reader.read(method, (), from_api(app, method, {"value": text})).private["value"]
 
 
 def by_csv(app, reader, text):
-    file, means = io.StringIO(), app.description.method(DEPLOY).parameters["items_0"]
+    file, means = io.StringIO(), app.description.get_method(DEPLOY).parameters["items_0"]
     csv.writer(file, quoting=csv.QUOTE_ALL).writerows([["key", "label"], [text, "-"]])
     [entry] = read_list_field(
         "items", means, io.BytesIO(file.getvalue().encode()), reader.part
@@ -73,7 +73,7 @@ def by_csv(app, reader, text):
 
 
 def by_deploy(app, reader, text):
-    return reader.read(app.description.method(DEPLOY), (), {"items": text}).private["items_0"]
+    return reader.read(app.description.get_method(DEPLOY), (), {"items": text}).private["items_0"]
 
 
 READERS = {"shell": by_shell, "api": by_api, "csv": by_csv, "deploy": by_deploy}

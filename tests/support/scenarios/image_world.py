@@ -15,12 +15,12 @@ from grail_devnet.image import launch
 from grail_devnet.image.measure import Image
 from grail_enclave.system.nsm import Module
 
-AUTHORITY = Authority.draw(read_system_clock())
+AUTHORITY = Authority.generate(read_system_clock())
 
 
 def asked(policy: Policy, running: Measurement) -> Attested:
     """What a verifier says to the document of a module that holds this measurement."""
-    module = Module(EmulatedModule.draw(AUTHORITY, running.pcrs).answer)
+    module = Module(EmulatedModule.generate(AUTHORITY, running.pcrs).answer)
     verifier = Verifier(policy)
     nonce = verifier.nonce()
     return verifier.check(module.document(nonce, None, None), nonce)

@@ -100,7 +100,7 @@ def killed_at(step):
 
 def undo_call(scene, receipt, blocks):
     """Replace the last blocks by a chain in which Fred has spent the coin of his call otherwise."""
-    net, fred, known = scene.net, scene.fred, scene.net.session.ledger.ever_seen
+    net, fred, known = scene.net, scene.fred, scene.net.session.ledger.get_seen_tx
     spent = [txin.outpoint for txin in known(receipt.txid).inputs]
     outputs = {at: known(at.txid).outputs[at.vout] for at in spent}
     at, coin = next((at, coin) for at, coin in outputs.items() if coin.script == fred.script)

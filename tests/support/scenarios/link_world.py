@@ -21,12 +21,12 @@ from grail_devnet.aws.nsm_module import EmulatedModule, read_system_clock
 from grail_enclave.system.nsm import Module
 
 NETWORK, CONFIGURATION = bytes([1]) * 32, bytes([2]) * 32
-AUTHORITY = Authority.draw(read_system_clock())
+AUTHORITY = Authority.generate(read_system_clock())
 POLICY = Policy(Root.from_pem(AUTHORITY.root_pem), (MEASUREMENT,))
 
 
 def module(authority: Authority = AUTHORITY, pcrs: dict[int, bytes] = PCRS) -> Module:
-    return Module(EmulatedModule.draw(authority, pcrs).answer)
+    return Module(EmulatedModule.generate(authority, pcrs).answer)
 
 
 @dataclass

@@ -49,7 +49,7 @@ def module(
     """A module that holds what was measured, the configuration's text included."""
     text = configuration.to_json().encode()
     measured = {**pcrs, pcr.CONFIGURATION: pcr.measured(text)}
-    made = EmulatedModule.draw(authority, measured, clock=clock)
+    made = EmulatedModule.generate(authority, measured, clock=clock)
     made.locked.add(pcr.CONFIGURATION)
     return Module(made.answer)
 

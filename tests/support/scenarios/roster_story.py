@@ -46,7 +46,7 @@ class Count:
             for port in found.ports
         }
         held = {
-            f"{wallet.name} {net.labels.show(token)}": wallet.balance().units(token)
+            f"{wallet.name} {net.labels.format_token(token)}": wallet.balance().units(token)
             for wallet in wallets
             for token in tokens
         }

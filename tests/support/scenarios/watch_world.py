@@ -41,7 +41,7 @@ class Watch:
 def with_a_watch(*, begins: bool = True, begun: datetime | None = None) -> tuple[Towns, Watch]:
     """Three enclaves and a fourth, whose module has a clock that a test sets: a roster, or none."""
     date = begun or read_system_clock()
-    authority = Authority.draw(date - timedelta(days=DAYS))
+    authority = Authority.generate(date - timedelta(days=DAYS))
     root = Root.from_pem(authority.root_pem).sha256
     world = World.begun()
     settings = replace(world.configuration, operators=4, quorum=3, attesting=attesting(root=root))

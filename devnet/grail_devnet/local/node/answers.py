@@ -126,7 +126,9 @@ def entry(mempool: Mempool, txid: Txid) -> dict[str, Any]:
     tx_entry = mempool.entries[txid]
     chunk = mempool.chunk(txid)
     ancestors = [mempool.entries[ancestor_id] for ancestor_id in mempool.ancestors([txid])]
-    descendants = [mempool.entries[descendant_id] for descendant_id in mempool.descendants([txid])]
+    descendants = [
+        mempool.entries[descendant_id] for descendant_id in mempool.find_descendants([txid])
+    ]
     return {
         "vsize": tx_entry.tx.vsize,
         "weight": tx_entry.tx.weight,

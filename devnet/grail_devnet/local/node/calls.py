@@ -272,7 +272,7 @@ class Calls:
         mempool = self._mempool
         spenders = {mempool.spenders.get(txin.outpoint) for tx in txs for txin in tx.inputs}
         conflicts = set(filter(None, spenders)) - {tx.txid for tx in txs}
-        replaceable = mempool.descendants(conflicts)
+        replaceable = mempool.find_descendants(conflicts)
         rejections = self._state.send_together(txs, parse_amount(maxfeerate))
         results = {}
         for tx in txs:

@@ -95,7 +95,7 @@ class Mempool:
         """Return these transactions, and all unconfirmed transactions on which they depend."""
         return _collect_reachable_txids(txids, lambda txid: self.parents(self.entries[txid].tx))
 
-    def descendants(self, txids: Iterable[Txid]) -> set[Txid]:
+    def find_descendants(self, txids: Iterable[Txid]) -> set[Txid]:
         """Return these transactions, and all unconfirmed transactions that depend on them."""
         return _collect_reachable_txids(txids, self.children)
 
@@ -146,7 +146,7 @@ class Mempool:
             if tx.txid in self.entries:
                 self.remove([tx.txid])
             conflicts = {self.spenders.get(txin.outpoint) for txin in tx.inputs} - {None}
-            self.remove(self.descendants(txid for txid in conflicts if txid is not None))
+            self.remove(self.find_descendants(txid for txid in conflicts if txid is not None))
         self._rate_updated_at = now
         self._rate_decays = True
 
@@ -222,7 +222,7 @@ class Mempool:
         cutoff = now - self.expiry
         # oldest first
         expired_entries = takewhile(lambda entry: entry.time < cutoff, self.entries.values())
-        self.remove(self.descendants([entry.tx.txid for entry in expired_entries]))
+        self.remove(self.find_descendants([entry.tx.txid for entry in expired_entries]))
         if self.usage <= self.limit:
             return
         chunks = self.best_first()

@@ -71,7 +71,9 @@ class Relay:
         """
         fee = self._validate_tx(tx, {})
         conflicts = {self.mempool.spenders.get(txin.outpoint) for txin in tx.inputs} - {None}
-        replaced_txids = self.mempool.descendants(txid for txid in conflicts if txid is not None)
+        replaced_txids = self.mempool.find_descendants(
+            txid for txid in conflicts if txid is not None
+        )
         if not undone:
             self._check_max_fee(fee, tx.vsize)
             self._check_min_fee(fee, tx.vsize)

@@ -53,8 +53,9 @@ def tell_first_price(
     `price`, `collateral` and `asset` are unchecked user input. Raises `InvalidInput` if one of them
     is invalid.
     """
-    price, tokens = read_integer(price, "units"), [labels.token(t) for t in (collateral, asset)]
-    one, other = map(labels.denomination, tokens)
+    price = read_integer(price, "units")
+    tokens = [labels.resolve_token(t) for t in (collateral, asset)]
+    one, other = map(labels.get_denomination, tokens)
     said = f"the bank begins at {format_amount(price, other)} for {format_amount(UNIT, one)}"
     for each in exchanges:
         if {*each.pair} != {*tokens} or not each.price:

@@ -53,7 +53,7 @@ def draft_deploy(
     context = Context(network, record, height, {app.bundle.vk: app.bundle})
     draft = Draft(context)
     draft.spend(grail_coin)
-    guard = context.guard(contract)
+    guard = context.get_guarded_address(contract)
     draft.pay(guard.script_pubkey, NFT_SATS, {contract.nft: roster_state(roster)})
     draft.act(Act(contract, app, "deploy"))
     draft.fund(purse)

@@ -30,7 +30,7 @@ def draft_peg_in(
 
     Raises `InvalidInput` if the deposit is too small to pay for the transaction.
     """
-    least = script.dust_limit(context.guard(context.zkbtc).script_pubkey)
+    least = script.dust_limit(context.get_guarded_address(context.zkbtc).script_pubkey)
 
     def with_fee(fee: int) -> Assembled:
         minted = coin.sats - CARRIER - fee

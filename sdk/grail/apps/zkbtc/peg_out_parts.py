@@ -78,7 +78,7 @@ def draft_parts(
         burn -= units
         if not burn:
             return
-        vault = _apply_draft(vault, part, context.guard(context.zkbtc).script_pubkey)
+        vault = _apply_draft(vault, part, context.get_guarded_address(context.zkbtc).script_pubkey)
         purse = replace(purse, coins=_apply_draft(purse.coins, part, purse.keep_at), first=())
 
 

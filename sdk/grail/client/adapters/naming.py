@@ -57,8 +57,10 @@ def strip_adapter_note(text: str) -> str:
 
 def choose_adapter_name(labels: Labels, exchange: App) -> str | None:
     """Return `EXCHANGE.adapter`, unless the exchange has no name, or that cannot be given."""
-    name = f"{labels.show(exchange)}.adapter"
-    is_available = NAME.fullmatch(name) and (can_pass_names_on(labels) or not labels.taken(name))
+    name = f"{labels.format_token(exchange)}.adapter"
+    is_available = NAME.fullmatch(name) and (
+        can_pass_names_on(labels) or not labels.find_name_holder(name)
+    )
     return name if is_available else None
 
 

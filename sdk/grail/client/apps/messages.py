@@ -120,7 +120,7 @@ def sign_message(
         values.append(reader.script(leaf) if type_ is OWNER and number else number)
         if type_ in (OWNER, TOKEN):
             names[name] = _get_display_name(leaf)
-            stored += type_.leaves(number, name)
+            stored += type_.iter_leaves(number, name)
     for name, type_ in get_field_types(shape, fields).items():
         with prefix_errors(shape.name, name):
             reader.amounts.check_value(f"{shape.name}.{name}", type_, fields[name], stored)

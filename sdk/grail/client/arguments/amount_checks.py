@@ -164,7 +164,7 @@ def check_entries(labels: Labels, parsed: ParsedEntries, list_tokens: TokenListe
             with prefix_errors(shape.name, entry.location):
                 parse_amount(labels, text, tokens)
     _check_headers(labels, parsed, all_tokens)
-    denominations = [labels.denomination(token) for token in all_tokens]
+    denominations = [labels.get_denomination(token) for token in all_tokens]
     if any(token.decimals for token in denominations):
         _reject_decimal_cells(parsed)
     warnings = [
@@ -225,7 +225,7 @@ def _find_column_unit(labels: Labels, cells: list[object]) -> Denomination:
     if token is None:
         return Denomination("units", 0)
     if token != labels.zkbtc:
-        return labels.denomination(token)
+        return labels.get_denomination(token)
     first = next(iter_amount_texts(cells))
     if (first.raw or first.unit).upper() != BTC.name:
         return SATS_DENOMINATION

@@ -122,7 +122,8 @@ class AmountTokens:
         known = None, of, *self.list_tokens(())
         for token in filter(None, (token for token in (base, quote) if token not in known)):
             message = (
-                f"{text:.80}: this {labels.show(token)} is not a token of {self.description.name}. "
+                f"{text:.80}: "
+                f"this {labels.format_token(token)} is not a token of {self.description.name}. "
                 f"Use the app's tokens; if the price is right, pass it as the integer {value}"
             )
             warn(UserWarning(message))
@@ -209,7 +210,7 @@ class AmountTokens:
         self, parsed: ParsedEntries, inputs: Mapping[str, int], decimals: int = 0
     ) -> ParsedEntries:
         """Check a field's entries, given a deploy's inputs and decimals. See `check_entries`."""
-        deploy = self.description.method(DEPLOY)
+        deploy = self.description.get_method(DEPLOY)
         shape = parsed.shape
         declarations = self.get_declarations()
         deploy_leaves = [*iter_input_leaves(deploy.types, inputs)]
@@ -257,7 +258,7 @@ class AmountTokens:
                 return Denomination("", new_decimals)
             assets = self.find_declared(path, [*call_leaves, *tokens], leaf_path) or ()
             scaled = [asset for asset in filter(None, assets) if asset in self.labels.decimals]
-            return self.labels.denomination(scaled[0]) if scaled else None
+            return self.labels.get_denomination(scaled[0]) if scaled else None
 
         def find_cell_token(number: BareNumber) -> Denomination | None:
             index = number.field.position[0]

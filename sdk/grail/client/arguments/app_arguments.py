@@ -272,7 +272,7 @@ class ArgumentReader:
                     case SignedMessageType():
                         private |= self._read_signed_message(name, type_, value)
                     case _:
-                        private |= type_.inputs(name, value, self)
+                        private |= type_.build_private_inputs(name, value, self)
         if len(set(coins)) != len(coins) or len(set(escrows)) != len(escrows):
             raise InvalidInput(f"{method.name}: one coin is given twice")
         if method.name == DEPLOY:
@@ -350,7 +350,7 @@ class ArgumentReader:
     def token(self, given: Any) -> int:
         """Return the stored number of a token."""
         given = getattr(given, "token", given)
-        token = self._labels.find(given) if isinstance(given, str) else given
+        token = self._labels.resolve_app(given) if isinstance(given, str) else given
         if not isinstance(token, App) or token.tag != charms.TOKEN:
             raise TOKEN.make_value_error(token, "pass its name, or the result of issue()")
         return token.fe
@@ -359,11 +359,11 @@ class ArgumentReader:
         """Return the stored number of an app."""
         hint = _APP_HINT
         token = getattr(given, "token", given)
-        token = self._labels.find(token) if isinstance(token, str) else token
+        token = self._labels.resolve_app(token) if isinstance(token, str) else token
         if not isinstance(token, App):
             raise APP.make_value_error(given, hint)
         if self._is_only_token(token):
-            problem = f"got the token {self._labels.show(token)}"
+            problem = f"got the token {self._labels.format_token(token)}"
             raise InvalidInput(f"{problem}, expected an app", hint=hint)
         return self.token(given)
 

@@ -69,7 +69,7 @@ def split_deploy_keywords(
 
     A keyword goes to the app if the app has a parameter of that name, and still lacks it.
     """
-    parameters = description.method(DEPLOY).parameters.keys()
+    parameters = description.get_method(DEPLOY).parameters.keys()
     fields = dict(description.main_utxo.fields).keys()
     fixed_fields = {name for name in fields - parameters if keywords.get(name) is not None}
     app_names = parameters - (constructor_values or {}).keys()
@@ -114,7 +114,7 @@ def _convert_prices(
 ) -> Mapping[str, object]:
     """Convert the written prices, also those in the first entries of maps."""
     description = tokens.description
-    deploy = description.method(DEPLOY)
+    deploy = description.get_method(DEPLOY)
     if not has_number_price(tokens.get_declarations(), DEPLOY):
         return values
     expanded = expand_list_arguments(description, deploy, values)
@@ -136,7 +136,7 @@ def _convert_inherited_amounts(
     The subclass may use the field for another token than its base class declares.
     """
     labels = tokens.labels
-    types = tokens.description.method(DEPLOY).types
+    types = tokens.description.get_method(DEPLOY).types
     given_tokens: dict[str, Any] = {n: v for n, v in values.items() if types.get(n) is TOKEN}
     converted = dict(values)
     for name, value in values.items():
@@ -145,8 +145,10 @@ def _convert_inherited_amounts(
         if text is None or declared not in given_tokens or not _is_shipped_field(app, name):
             continue
         with suppress(InvalidInput):  # the app's reader reports it
-            units, token = parse_amount(labels, text, [*map(labels.token, given_tokens.values())])
-            if token not in (None, labels.token(given_tokens[declared])):
+            units, token = parse_amount(
+                labels, text, [*map(labels.resolve_token, given_tokens.values())]
+            )
+            if token not in (None, labels.resolve_token(given_tokens[declared])):
                 converted[name] = units
                 message = (
                     f"{DEPLOY}: {name}: got {text}, but the base class counts it in {declared}. If "
@@ -171,14 +173,14 @@ def _convert_fee(
     if trades is None or not isinstance(trades.fee, tuple):
         return values
     name, scale = trades.fee
-    type_ = reader.amounts.description.method(DEPLOY).types.get(name)
+    type_ = reader.amounts.description.get_method(DEPLOY).types.get(name)
     if scale != PER_WHOLE or name not in values or not isinstance(type_, Integer):
         return values
     with prefix_errors(DEPLOY, name):
         if is_percentage(values[name]):
             return {**values, name: read_basis_points(values[name], name)}
         try:
-            type_.inputs(name, values[name], reader)
+            type_.build_private_inputs(name, values[name], reader)
         except InvalidInput as exc:
             exc.hint = suggest_basis_points(values[name], name)
             raise
@@ -218,7 +220,7 @@ class DeployArguments:
         lists = read_lists(app, description, values, unadapted.part)
         items = {parsed.shape.name: [item.cells[0] for item in parsed.entries] for parsed in lists}
         values = _convert_prices(reader.amounts, {**values, **items}, options.get("name"), decimals)
-        arguments = unadapted.read(description.method(DEPLOY), (), values)
+        arguments = unadapted.read(description.get_method(DEPLOY), (), values)
         arguments = replace(arguments, decimals=decimals)
         lists = reader.check_lists(lists, arguments)
         return cls(app, description, reader, values, arguments, lists)

@@ -48,7 +48,7 @@ def read_escrow(
         )
     amounts = dict[App | Sats, int]()
     for key, size in holding.items():
-        token = None if isinstance(key, Sats) else labels.token(key)
+        token = None if isinstance(key, Sats) else labels.resolve_token(key)
         amounts[token or SATS] = read_integer(convert_amount(labels, size, token), "units")
         if token is not None:
             reject_decimal(size, labels.format_unit(token))

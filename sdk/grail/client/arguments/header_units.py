@@ -38,7 +38,7 @@ def check_header_unit(labels: Labels, column: NumberColumn, tokens: Collection[A
             return
         is_bitcoin = one_read.token == labels.zkbtc
         actual = column.unit.raw or (
-            column.unit.unit if is_bitcoin else labels.show(one_read.token)
+            column.unit.unit if is_bitcoin else labels.format_token(one_read.token)
         )
         if one_read.token != one.token and name.upper() in actual.upper():
             return  # `USD` above amounts of USDC, or `BTC` above WBTC
@@ -70,7 +70,7 @@ def _iter_header_units(
         if any(_names_asset(labels, word) for word in words[divisor : divisor + 1]):
             return  # `USD per ETH` is a price, but `USD per person` counts USD
     for word in words:
-        token = labels.known(word)
+        token = labels.get_known_app(word)
         lower = word.lower()
         if token is None and lower in BITCOIN_UNITS:
             yield word, parse_amount(labels, AmountText("1", word))
@@ -78,9 +78,12 @@ def _iter_header_units(
             yield word, ParsedAmount(10 ** OTHER_BITCOIN_UNITS[lower], labels.zkbtc)
         # An unrelated token may be called REWARD, and a column `reward`.
         elif token is not None and token in labels.decimals and (word.isupper() or token in tokens):
-            yield labels.show(token), ParsedAmount(labels.denomination(token).scale, token)
+            yield (
+                labels.format_token(token),
+                ParsedAmount(labels.get_denomination(token).scale, token),
+            )
 
 
 def _names_asset(labels: Labels, word: str) -> bool:
     is_unit = word.lower() in {*BITCOIN_UNITS, *OTHER_BITCOIN_UNITS, "unit", "token", "share"}
-    return is_unit or labels.known(word) is not None
+    return is_unit or labels.get_known_app(word) is not None

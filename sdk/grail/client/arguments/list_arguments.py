@@ -26,7 +26,7 @@ def find_deploy_lists(description: Description) -> dict[str, list[str]]:
     main_utxo = description.main_utxo
     lists = dict[str, list[str]]()
     for (item, _), list_name in zip(main_utxo.fields, main_utxo.lists, strict=True):
-        if list_name and item in description.method(DEPLOY).parameters:
+        if list_name and item in description.get_method(DEPLOY).parameters:
             lists.setdefault(list_name, []).append(item)
     return lists
 

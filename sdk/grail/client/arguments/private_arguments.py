@@ -12,7 +12,7 @@ from grail.errors import InvalidInput
 from grail.wallet.account import Account
 
 _KEY_PURPOSE = "private arguments"
-"""Stands for a class's name in `Account.message_secret`. No class has a space in its name."""
+"""Stands for a class's name in `Account.derive_message_secret`. No class's name has a space."""
 
 
 @contextmanager

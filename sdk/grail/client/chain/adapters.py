@@ -39,11 +39,12 @@ async def open_exchange(session: Session, contract: Contract) -> AsyncDeployedAp
     await session.refresh()
     if await related_apps.fetch_description(session, contract, with_bundle=True) is None:
         raise InvalidInput(
-            f"got {session.labels.show(contract.token)}, expected an exchange of this network",
+            f"got {session.labels.format_token(contract.token)}, "
+            "expected an exchange of this network",
             hint="pass the result of deploy() or create_pool(), or its name",
         )
     exchange = await find_app(session, contract)
-    exchange.now()  # raises if its deploy was undone
+    exchange.get_chain_state()  # raises if its deploy was undone
     if needs_adapter(exchange):
         list_swap_sales(exchange.description, exchange.name)
     return exchange
@@ -59,7 +60,7 @@ async def open_unadapted_exchanges(
     for path, number in iter_exchange_arguments(arguments):
         await session.refresh()
         with prefix_errors(DEPLOY, path):
-            if (token := session.ledger.token(number)) is None:
+            if (token := session.ledger.find_token(number)) is None:
                 raise InvalidInput(
                     "got an app of another network, or one whose deploy was undone",
                     hint="pass an exchange of this network: net.app(name)",
@@ -67,7 +68,7 @@ async def open_unadapted_exchanges(
             exchange = await open_exchange(session, token.contract)
             if not needs_adapter(exchange):
                 continue
-            tokens = name_traded_tokens(exchange.now(), exchange.name)
+            tokens = name_traded_tokens(exchange.get_chain_state(), exchange.name)
             check_exchange_tokens(app, arguments.private, path, exchange.name, tokens)
         if all(other.contract != exchange.contract for other in exchanges.values()):
             exchanges[path] = exchange
@@ -86,7 +87,7 @@ async def choose_adapter_class(exchange: AsyncDeployedApp) -> type[PooledApp]:
     from grail.client.orders.deploying import TRIAL_SENDER
 
     check_payees(exchange.description, exchange.name)
-    check_trial_trades(build_circuit_market(exchange, exchange.now(), TRIAL_SENDER))
+    check_trial_trades(build_circuit_market(exchange, exchange.get_chain_state(), TRIAL_SENDER))
     class_name = exchange.description.name
     if (exchange_class := await find_exchange_class(exchange)) is None:
         raise InvalidInput(

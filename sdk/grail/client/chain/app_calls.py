@@ -145,11 +145,11 @@ async def use(
     slippage = read_slippage(slippage)
     if isinstance(action, OrderCancellation):
         check_call_alone("cancel", args, kwargs)
-        desk = AppAction.checked(action.app.action("cancel")).app.for_wallet(wallet)
+        desk = AppAction.checked(action.app.action("cancel")).app.bind_to_wallet(wallet)
         await wallet.session.refresh()
         orders = await read_desk_orders(ChainDeskReader(desk))
         order_desk, order = orders.read_order(action.accept())
-        desk = order_desk.for_wallet(wallet)
+        desk = order_desk.bind_to_wallet(wallet)
         if order.needs_take_back():
             receipt = await take_back(
                 wallet, desk, order, fee_rate=fee_rate, fee_limit=fee_limit, once=once
@@ -170,7 +170,7 @@ async def use(
         await refresh_for_amounts(app_action.app, app_action.method, call.given, call.named)
         reader = app_action.app.reader
         arguments = reader.read(app_action.method, call.given, call.named, allow_max=True)
-    app = app_action.app.for_wallet(wallet)
+    app = app_action.app.bind_to_wallet(wallet)
     operation = await app.call(
         wallet, app_action.name, arguments, fee_limit=fee_limit, slippage=slippage, quoted=quote
     )
@@ -253,7 +253,7 @@ async def deploy(
         receipt = await handle.send(wallet, operation, once=once, fee_rate=fee_rate)
 
     if deployment.arguments.decimals:  # the receipt needs them before the next refresh
-        session.decimals_index.add([await session.known(receipt.txid)])
+        session.decimals_index.add([await session.fetch_transaction(receipt.txid)])
     handle.contract = (await _register_new_app(wallet, receipt, vk, name, previous_holder)).contract
     await _name_own_tokens(wallet, name, minters)
     record_deployed_class(handle, deployed_class)
@@ -281,7 +281,7 @@ async def adapt(
     SendOptions.read(once, fee_rate, fee_limit)
     session = wallet.session
     await session.refresh()
-    opened = await open_exchange(session, wallet.labels.contract(exchange, "app"))
+    opened = await open_exchange(session, wallet.labels.resolve_contract(exchange, "app"))
     if not needs_adapter(opened):
         return opened
     contract = opened.contract
@@ -342,7 +342,7 @@ async def register_submitted(
 ) -> None:
     """Name what a watch-only wallet's submitted call has created, and give the hosts its files."""
     session = wallet.session
-    session.decimals_index.add([await session.known(receipt.txid)])
+    session.decimals_index.add([await session.fetch_transaction(receipt.txid)])
     files: dict[bytes, list[AppFiles]] = {}
     for new in contracts:
         creation = replace(receipt, txid=new.txid or receipt.txid)
@@ -372,7 +372,7 @@ async def _register_new_app(
     previous_holder: App | None,
 ) -> App:
     """Return the token of a new app, which takes over the name of `previous_holder`."""
-    holder = None if name is None else wallet.labels.taken(name)
+    holder = None if name is None else wallet.labels.find_name_holder(name)
     if holder is not None and holder[1] == previous_holder:
         release_name(wallet.labels, *holder)
     return await wallet.made(receipt, vk, name)

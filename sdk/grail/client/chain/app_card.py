@@ -46,11 +46,13 @@ class ChainApp:
     def read_positions(self) -> tuple[int, Iterable[CoinView]]:
         """See `AppSource`."""
         app = self._app
-        views = app.views(app.now())
+        views = app.make_decoder(app.get_chain_state())
         nft = app.contract.nft
         coins = [coin for coin in app.list_guarded_coins() if kind_of(coin.charms[nft])]
-        escrows = app.escrows().values()
-        return len(coins) + len(escrows), chain(map(views.of, coins), map(views.escrow, escrows))
+        escrows = app.get_open_escrows().values()
+        return len(coins) + len(escrows), chain(
+            map(views.decode_coin, coins), map(views.decode_escrow, escrows)
+        )
 
     def list_recent_calls(self) -> Sequence[AppEvent]:
         """See `AppSource`."""

@@ -190,7 +190,7 @@ def _read_app(wallet: Payer, app: object) -> AsyncDeployedApp:
             f"got {format_input(app)}, expected an app",
             hint="pass the result of deploy() or net.app()",
         )
-    return deployed.for_wallet(wallet)
+    return deployed.bind_to_wallet(wallet)
 
 
 def _open_escrow_class(wallet: Payer, app: object) -> tuple[AsyncDeployedApp, CoinClass]:
@@ -207,8 +207,8 @@ async def _open_for_escrow(app: AsyncDeployedApp) -> None:
     """Load an app's state, and check that the wallet accepts its keys and its minters."""
     await app.session.refresh()
     await app.open_others()
-    own_tokens.check_minters(app.name, app.now())
-    contracts = (token.contract for token in app.now().known_tokens())
+    own_tokens.check_minters(app.name, app.get_chain_state())
+    contracts = (token.contract for token in app.get_chain_state().find_known_tokens())
     check_app_keys(app.session, app.description.compiled, contracts)
 
 
@@ -236,14 +236,14 @@ def _make_operation(
     units = {token: n for token, n in amounts.items() if isinstance(token, App)}
     if (sats := amounts.get(SATS, 0)) < 0:
         raise InvalidInput(f"{escrow_class.name}: got {sats:,} sats, expected 0 or more")
-    known_tokens = wallet_app.now().known_tokens()
+    known_tokens = wallet_app.get_chain_state().find_known_tokens()
     if not units or not units.keys() <= known_tokens or min(units.values()) < 1:
-        token_names = ", ".join(map(wallet_app.labels.show, known_tokens))
+        token_names = ", ".join(map(wallet_app.labels.format_token, known_tokens))
         raise InvalidInput(
             f"{escrow_class.name}: got "
             + (
                 ", ".join(
-                    _format_holding(wallet_app.labels.denomination(token), n)
+                    _format_holding(wallet_app.labels.get_denomination(token), n)
                     for token, n in units.items()
                 )
                 or "none"
@@ -257,7 +257,7 @@ def _make_operation(
     wallet_app.labels.owners[output.script_pubkey] = f"{wallet.account.name}'s {escrow_class.name}"
 
     def build(funding: Purse) -> Assembled:
-        broken_apps.check_app_intact(wallet_app.session, wallet_app.now())
+        broken_apps.check_app_intact(wallet_app.session, wallet_app.get_chain_state())
         with wallet_app.naming(escrow_class.name):
             assembled = draft_escrow(
                 wallet_app.session.context(), wallet_app.contract, funding, terms, amounts
@@ -311,13 +311,16 @@ def _check_order_limit(
     min_out = terms.numbers[index]
     numbers = (*terms.numbers[:index], 1, *terms.numbers[index + 1 :])
     unlimited_order = replace(escrow, terms=replace(terms, numbers=numbers))
-    tokens = {app.labels.show(token): token for token in coin.charms}
+    tokens = {app.labels.format_token(token): token for token in coin.charms}
 
     def quote_payout(holds: dict[str, int]) -> dict[str, int]:
         order = replace(
             unlimited_order, coin=replace(coin, charms={tokens[t]: n for t, n in holds.items()})
         )
-        return {app.labels.show(token): n for token, n in _quote_order_payout(app, order).items()}
+        return {
+            app.labels.format_token(token): n
+            for token, n in _quote_order_payout(app, order).items()
+        }
 
     check_order(
         escrow_class.name,
@@ -335,13 +338,17 @@ def _quote_order_payout(app: AsyncDeployedApp, escrow: OpenEscrow) -> dict[App, 
 
     Raises `Unsatisfied` if all actions that settle orders refuse it.
     """
-    chain = app.now()
+    chain = app.get_chain_state()
     rejection = None
     for method in app.description.methods.values():
         if [isinstance(t, EscrowsType) and t.is_list for t in method.types.values()] == [True]:
             try:
-                outcome = chain.ask(Asked(method, (), (escrow,)), escrow.terms.owner_script)
-                return chain.units(outcome, outcome.way.payouts[0].units, chain.pool_fields)
+                outcome = chain.compute_outcome(
+                    Asked(method, (), (escrow,)), escrow.terms.owner_script
+                )
+                return chain.evaluate_units(
+                    outcome, outcome.way.payouts[0].units, chain.pool_fields
+                )
             except Unsatisfied as exc:
                 rejection = exc
     if rejection:
@@ -372,12 +379,12 @@ async def take_back(
     if isinstance(placed, PlacedOrder) and placed.is_at_earlier_desk:
         await session.refresh()
         desk, _ = (await read_desk_orders(ChainDeskReader(wallet_app))).read_order(placed)
-        wallet_app = desk.for_wallet(wallet)
+        wallet_app = desk.bind_to_wallet(wallet)
 
     def build(funding: Purse) -> Assembled:
         tx = find_live_version(session, outpoint.txid)
         current = outpoint if tx is None else tx.outpoint(outpoint.vout)
-        escrow = wallet_app.escrows([current]).get(current)
+        escrow = wallet_app.get_open_escrows([current]).get(current)
         if escrow is None:
             raise InvalidInput(f"{wallet_app.name}: {outpoint} was already settled, or taken back")
         return draft_take_back(session.context(), escrow, funding, wallet.account)

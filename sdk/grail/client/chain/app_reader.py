@@ -89,7 +89,7 @@ class AppReader:
         self.labels = session.labels
         self.description = description
         self.contract = contract
-        session.ledger.learn(description.compiled.bundle)
+        session.ledger.add_bundle(description.compiled.bundle)
         # Each reader holds the registered description, so that stays as long as any of them.
         self._opened = session.known_apps.opened.setdefault(description.compiled.vk, description)
         session.known_apps.record_exchange_class(contract, description)
@@ -120,7 +120,7 @@ class AppReader:
         you trust. So if the class's name resembles the name of a token or app on this machine, the
         result has the prefix "another ".
         """
-        label = self.labels.show(self.contract.token)
+        label = self.labels.format_token(self.contract.token)
         class_name = self.description.name
         if "/" not in label:
             return label
@@ -129,11 +129,11 @@ class AppReader:
     @property
     def guarded_script(self) -> bytes:
         """The script of the app's address. It stands for the app as a sender and as an owner."""
-        return self.session.context().guard(self.contract).script_pubkey
+        return self.session.context().get_guarded_address(self.contract).script_pubkey
 
     def _format_token_name(self, token: App) -> str:
         """A token's name on this machine. If the app's own token has none, the app's name."""
-        label = self.labels.show(token)
+        label = self.labels.format_token(token)
         if token != self.contract.token or "/" not in label:
             return label
         is_taken = self.name.lower() == "sats" or self.name in self.labels.owners.values()
@@ -156,12 +156,12 @@ class AppReader:
 
     def list_amount_tokens(self, numbers: Iterable[int] = ()) -> list[App]:
         """The tokens that an amount may name: these, and those of this app and of its peers."""
-        tokens = {self.labels.zkbtc, *filter(None, map(self.session.ledger.token, numbers))}
+        tokens = {self.labels.zkbtc, *filter(None, map(self.session.ledger.find_token, numbers))}
         apps = [self._load_state_or_undeployed()]
         for app in apps:
             if app.pool is not None:
                 held = (token for token in app.pool.charms if token == token.contract.token)
-                tokens.update(app.known_tokens(), held, [app.contract.token])
+                tokens.update(app.find_known_tokens(), held, [app.contract.token])
                 apps.extend(app.peers.values())
         return sorted(tokens)
 
@@ -169,7 +169,9 @@ class AppReader:
         """The printed name of an owner or a token in methods and traces; else an empty string."""
         if get_scalar(type_) not in (OWNER, TOKEN):
             return ""
-        return str(get_scalar(type_).to_python(number, self.views(self._build_app_on_chain(None))))
+        return str(
+            get_scalar(type_).to_python(number, self.make_decoder(self._build_app_on_chain(None)))
+        )
 
     def with_class(self, app: Any) -> Description:
         """The app's description with its class as it is now, so that users can look into calls."""
@@ -186,13 +188,13 @@ class AppReader:
         app_script = related_apps.get_app_owner_script(
             self.session, owners.find_app_by_name(self.session, payee) or payee
         )
-        script = app_script or self.session.payee(cast(Payee, payee))
+        script = app_script or self.session.resolve_payee(cast(Payee, payee))
         self.session.ledger.add_owner_script(script)
         return script
 
     # ---- state on the chain
 
-    def now(self) -> AppOnChain:
+    def get_chain_state(self) -> AppOnChain:
         """The app at the last refresh. Raises `InvalidInput` if it has no main UTXO here."""
         return self._load_current_state(count())
 
@@ -219,9 +221,9 @@ class AppReader:
         return self._build_app_on_chain(None)
 
     def _load_state_or_undeployed(self) -> AppOnChain:
-        """As `now`, but also for an app whose deployment was undone by a reorganisation."""
+        """As `get_chain_state`, but also for an app whose deploy a reorganisation has undone."""
         return (
-            self.now()
+            self.get_chain_state()
             if self._find_guarded_coins(kind=0) or self._find_guarded_coins()
             else self._build_app_on_chain(None)
         )
@@ -231,7 +233,7 @@ class AppReader:
     ) -> AppOnChain:
         tokens = Tokens(self.session.ledger)
         context = self.session.context()
-        format_token = self.labels.show
+        format_token = self.labels.format_token
         chain = AppOnChain(
             self.description,
             self.contract,
@@ -277,11 +279,11 @@ class AppReader:
         }
 
     def _get_peer(self, contract: Contract) -> AppReader:
-        """Return an app that a field names. `now` must have found it."""
+        """Return an app that a field names. `get_chain_state` must have found it."""
         return self._others[contract]
 
     def _open_callee_feed(self, field_index: int) -> PriceFeed | None:
-        peer = self._get_peer_readers(self.now().pool_fields, count()).get(field_index)
+        peer = self._get_peer_readers(self.get_chain_state().pool_fields, count()).get(field_index)
         return None if peer is None else peer.reader.prices
 
     async def open_others(self, visits: Iterator[int] | None = None) -> None:
@@ -320,14 +322,14 @@ class AppReader:
 
     def used_by(self, method: Method) -> list[Contract]:
         """The other apps whose main UTXOs a method may spend. Their users queue for these."""
-        chain = self.now() if method.routes else None
+        chain = self.get_chain_state() if method.routes else None
         contracts = (follow_route(chain, route).contract for route in method.routes if chain)
         return [*dict.fromkeys((*contracts, *self._met_by.get(method.name, ())))]
 
     async def waiting(self) -> Gets:
         """The payments that wait at the app until an action collects them, in units by token."""
         await self.session.refresh()
-        return related_apps.sum_waiting_payments(self.session, self.now())
+        return related_apps.sum_waiting_payments(self.session, self.get_chain_state())
 
     def _load_map_trees(self, main_utxo: Coin | None) -> Sequence[Tree]:
         outpoint = None if main_utxo is None else main_utxo.outpoint
@@ -344,7 +346,7 @@ class AppReader:
         coins = self.session.ledger.holders(self.contract.nft, kind, field_filter)
         return [coin for coin in coins if coin.output.script in scripts]
 
-    def views(self, chain: AppOnChain) -> CoinViews:
+    def make_decoder(self, chain: AppOnChain) -> CoinViews:
         """Returns an object that makes views of the app's coins."""
         return CoinViews(self.session, chain, self.name)
 
@@ -382,7 +384,7 @@ class AppReader:
         versions = self._iter_coin_versions(current) if follows_changes else [current]
         if any((seen.charms, seen.sats) == (version.charms, version.sats) for version in versions):
             return
-        before, after = map(self.views(self.now()).of, (seen, current))
+        before, after = map(self.make_decoder(self.get_chain_state()).decode_coin, (seen, current))
         old, new = ({**view.fields, **view.holds} for view in (before, after))
         for token in list_held_tokens([before, after]):
             for values, view in ((old, before), (new, after)):
@@ -407,18 +409,23 @@ class AppReader:
         """Yield a guarded coin, and then what it was before each action, back to its opening."""
         ledger = self.session.ledger
         nft = self.contract.nft
-        views = self.views(self.now())
-        serial = get_kind_and_serial(views.of(coin))
+        views = self.make_decoder(self.get_chain_state())
+        serial = get_kind_and_serial(views.decode_coin(coin))
 
         def find_coin(coins: Iterable[Coin]) -> Coin | None:
             app_coins = (each for each in coins if nft in each.charms)
             return next(
-                (each for each in app_coins if get_kind_and_serial(views.of(each)) == serial), None
+                (
+                    each
+                    for each in app_coins
+                    if get_kind_and_serial(views.decode_coin(each)) == serial
+                ),
+                None,
             )
 
         version = coin
         yield version
-        while tx := ledger.ever_seen(version.outpoint.txid):
+        while tx := ledger.get_seen_tx(version.outpoint.txid):
             stages = reversed(list_stages(ledger, tx))
             changes = [stage for stage in stages if find_coin(list_made_coins(stage))]
             for stage in changes:
@@ -429,13 +436,15 @@ class AppReader:
             if not changes:
                 return
 
-    def escrows(self, among: Iterable[OutPoint] | None = None) -> dict[OutPoint, OpenEscrow]:
+    def get_open_escrows(
+        self, among: Iterable[OutPoint] | None = None
+    ) -> dict[OutPoint, OpenEscrow]:
         """The open escrows for this app by outpoint, the oldest first, as of the last refresh."""
         escrow_class = self.description.escrow
         if escrow_class is None:
             return {}
         chain = self._load_state_or_undeployed()
-        known_tokens = chain.known_tokens() if chain.pool else set(chain.tokens.values())
+        known_tokens = chain.find_known_tokens() if chain.pool else set(chain.tokens.values())
         term_count = len(escrow_class.fields)
         ledger = self.session.ledger
         related_contracts = related_apps.iter_related_contracts(chain)
@@ -460,7 +469,7 @@ class AppReader:
         """
         if not outpoints:
             return ()
-        by_outpoint = self.escrows(outpoints)
+        by_outpoint = self.get_open_escrows(outpoints)
         escrows = tuple(by_outpoint[outpoint] for outpoint in outpoints if outpoint in by_outpoint)
         assert self.description.escrow is not None  # only an app with escrows is given outpoints
         escrow_name = self.description.escrow.name
@@ -495,14 +504,14 @@ class AppReader:
 
     def get_known_state(self) -> CoinView:
         """Return `state` as of the last refresh."""
-        chain = self.now()
-        return self.views(chain).with_maps(*self._evaluate_state(chain), self.reader.part)
+        chain = self.get_chain_state()
+        return self.make_decoder(chain).with_maps(*self._evaluate_state(chain), self.reader.part)
 
     def _evaluate_state(self, chain: AppOnChain) -> tuple[CoinView, Outcome | None]:
-        views = self.views(chain)
-        method = self.description.method(STATE)
+        views = self.make_decoder(chain)
+        method = self.description.get_method(STATE)
         try:
-            outcome = chain.ask(Asked(method))
+            outcome = chain.compute_outcome(Asked(method))
         except Unsatisfied as exc:
             reads_sender = any(
                 isinstance(path, ExecutionPath) and Name.SIGNER in path.reads
@@ -518,19 +527,19 @@ class AppReader:
             return views.after(outcome)[0], outcome
         warn_once(UserWarning(f"{self.name}: {message}"), stacklevel=2)
         assert chain.pool is not None
-        return replace(views.of(chain.pool), _warning=message), None
+        return replace(views.decode_coin(chain.pool), _warning=message), None
 
     async def positions(self) -> Positions:
         """The app's guarded coins except its main UTXO, then the open escrows."""
         await self.session.refresh()
         chain = self._load_state_or_undeployed()
-        views = self.views(chain)
-        escrows = self.escrows()
+        views = self.make_decoder(chain)
+        escrows = self.get_open_escrows()
         if chain.pool is None and not escrows:
-            self.now()  # raises: the app is not on this network
+            self.get_chain_state()  # raises: the app is not on this network
         if chain.pool is not None:
             self._evaluate_state(chain)  # warns if `before` fails: then no query has an answer
-        coin_views = map(views.of, self._find_guarded_coins())
+        coin_views = map(views.decode_coin, self._find_guarded_coins())
         coins = sorted(
             (coin for coin in coin_views if get_kind_and_serial(coin)[0]), key=get_kind_and_serial
         )
@@ -540,7 +549,7 @@ class AppReader:
         ]
         if not (coins or escrows) and self._may_have_liquidity():
             return Positions.for_empty_pool()
-        return Positions([*coins, *map(views.escrow, escrows.values())])
+        return Positions([*coins, *map(views.decode_escrow, escrows.values())])
 
     def _may_have_liquidity(self) -> bool:
         """Only its class shows whether an exchange declares `LiquidityActions`."""
@@ -553,24 +562,26 @@ class AppReader:
         results: dict[str, Answer] = {}
         assert isinstance(coin.handle, CoinHandle)
         assert coin.handle.seen is not None
-        views = self.views(chain)
+        views = self.make_decoder(chain)
         for name, method in self.description.methods.items():
             takes_coin = method.is_about(coin.handle.kind)
             returns_value = any(getattr(path, "answer", None) is not None for path in method.paths)
             if takes_coin and returns_value and name not in coin.fields:
                 results[name] = None
                 with suppress(Unsatisfied):
-                    outcome = chain.ask(Asked(method, (coin.handle.seen,)))
+                    outcome = chain.compute_outcome(Asked(method, (coin.handle.seen,)))
                     results[name] = views.answer(method, outcome)
         return results
 
     def _view_coins_after(self, planned: Planned) -> list[CoinView]:
         """The users' guarded coins after a planned action, with query results as fields."""
-        views = self.views(planned.app)
+        views = self.make_decoder(planned.app)
         nft = self.contract.nft
         coins = views.after(planned.outcome)[1:]
         outputs = planned.list_made_coins(self.contract)
-        views_by_serial = {get_kind_and_serial(view): view for view in map(views.of, outputs)}
+        views_by_serial = {
+            get_kind_and_serial(view): view for view in map(views.decode_coin, outputs)
+        }
         main_utxos = [coin for coin in outputs if kind_of(coin.charms[nft]) == 0]
         if len(main_utxos) != 1:
             return coins
@@ -590,38 +601,42 @@ class AppReader:
     async def ask(self, name: str, given: Sequence[object], named: Mapping[str, object]) -> Any:
         """Call a query (view method) on the app's current state, and return its result."""
         await self.session.refresh()
-        method = self.description.method(name)
-        chain = self.now()
+        method = self.description.get_method(name)
+        chain = self.get_chain_state()
         with recording.record_rejections():
-            outcome = chain.ask(
+            outcome = chain.compute_outcome(
                 self._build_call_request(method, self.reader.read(method, given, named))
             )
         recording.record_accepted_call(self.description, method, outcome)
         outcome.call.show()
-        return self.views(chain).answer(method, outcome)
+        return self.make_decoder(chain).answer(method, outcome)
 
     async def read_property(self, name: str) -> Any:
         """A property of the app's class, computed from the present state."""
         await self.session.refresh()
-        chain = self.now()
+        chain = self.get_chain_state()
         plain = self.description.python
-        method = self.description.method(STATE)
-        call = chain.ask(self._build_call_request(method, self.reader.read(method, (), {}))).call
+        method = self.description.get_method(STATE)
+        call = chain.compute_outcome(
+            self._build_call_request(method, self.reader.read(method, (), {}))
+        ).call
         main_utxo = PlainCoin(0, call.main_utxo[1][: len(plain.main_kind.names)], call.main_utxo[2])
         maps = [tree.entries for tree in chain.trees_at(chain.pool)]
         context = read_call_context(chain, plain, ReplayResolver({}, {}), has_maps=True)
         answer = plain.evaluate_property(name, main_utxo, maps, call.height, context)
-        return answer and parse_result_type(answer[0]).to_python(answer[1], self.views(chain))
+        return answer and parse_result_type(answer[0]).to_python(
+            answer[1], self.make_decoder(chain)
+        )
 
     def _build_call_request(self, method: Method, arguments: Arguments) -> Asked:
         coins = tuple(map(self._resolve_coin_handle, arguments.coins))
         private = dict(arguments.private)
         # A preview, or a call that waits for its turn, must not keep the price that it first saw.
         for name, price in self.reader.prices.sign_again(method, arguments.standing_prices).items():
-            private |= method.types[name].inputs(name, price, self.reader)
+            private |= method.types[name].build_private_inputs(name, price, self.reader)
         foreign = dict[str, Coin]()
         for name, (field_index, handle) in arguments.foreign.items():
-            peer = self._get_peer(follow_route(self.now(), (field_index,)).contract)
+            peer = self._get_peer(follow_route(self.get_chain_state(), (field_index,)).contract)
             class_names = [coin_class.name for coin_class in peer.description.coins]
             kind = class_names.index(cast(ForeignCoinType, method.types[name]).coin)
             coin = foreign[name] = peer._resolve_coin_handle(replace(handle, kind=kind))  # noqa: SLF001 -- the same class

@@ -94,7 +94,7 @@ async def read_deployment(
     if first_entries.find_deploy_maps(description) or find_deploy_lists(description):
         await session.refresh()  # a list's cells may name a new token
     else:
-        await refresh_for_amounts(handle, description.method(DEPLOY), values)
+        await refresh_for_amounts(handle, description.get_method(DEPLOY), values)
     parsed = DeployArguments.from_values(app, handle.reader, values, options)
     placeholder_ids = {field: index for index, field in enumerate(tokens, 1)}
     arguments = own_tokens.with_token_ids(parsed.arguments, placeholder_ids)  # until they exist
@@ -107,7 +107,7 @@ async def read_deployment(
     maps = handle.reader.check_lists(maps, arguments)
     pays_in = first_entries.can_deploy_pay_in(description)
     first_entries.report_entries(
-        [*parsed.lists, *maps], session.ledger.owner_script, pays_in=pays_in
+        [*parsed.lists, *maps], session.ledger.find_owner_script, pays_in=pays_in
     )
     packed = None
     if maps:
@@ -165,7 +165,7 @@ async def refresh_for_amounts(app: AsyncDeployedApp, method: Method, *values: ob
 
 def get_adapted_exchange(session: Session, adapter: Deployment) -> Contract:
     """Return the exchange that the deploy of an adapter names."""
-    token = session.ledger.token(adapter.arguments.private[EXCHANGE_FIELD])
+    token = session.ledger.find_token(adapter.arguments.private[EXCHANGE_FIELD])
     if token is None:
         raise InvalidInput("the exchange's deploy has just been undone", hint="deploy it again")
     return token.contract
@@ -230,5 +230,5 @@ async def _check_hosts_can_store(
         for description in descriptions
     )
     await stored_apps.check_storage_capacity(session, [*chain(*files)])
-    tokens = filter(None, map(session.ledger.token, callees))
+    tokens = filter(None, map(session.ledger.find_token, callees))
     await stored_apps.ensure_apps_stored(session, (token.contract for token in tokens))

@@ -63,7 +63,7 @@ async def _catch_up(session: Session) -> str:
     with anyio.move_on_after(TIMEOUT):
         try:
             await session.follow_chain()
-            while missing_vks := session.ledger.missing_bundles():
+            while missing_vks := session.ledger.find_missing_bundles():
                 server = "An operator"
                 if not await _fetch_bundles(session, missing_vks):
                     break
@@ -90,10 +90,10 @@ async def _fetch_bundles(session: Session, vks: set[bytes]) -> bool:
 
     A refresh asks only once in each block. A display may time out, so it must not use that attempt.
     """
-    hosts = session.ranked(session.context().roster.keys)
+    hosts = session.open_transport(session.context().roster.keys)
     bundles = await session.known_apps.fetch_bundles(vks, hosts)
     for bundle in bundles:
-        session.ledger.learn(bundle)
+        session.ledger.add_bundle(bundle)
     return bool(bundles)
 
 

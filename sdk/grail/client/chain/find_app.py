@@ -77,14 +77,14 @@ async def find_app(
         await stored_apps.upload_apps(session, family)
     if handle.description.apps or handle.description.identity:
         with suppress(InvalidInput):  # its deploy may have been undone
-            related_apps.warn_of_lookalikes(handle.name, handle.now(), session)
+            related_apps.warn_of_lookalikes(handle.name, handle.get_chain_state(), session)
             # A class has shown whether today's compiler agrees.
             if app is None and (
-                defect := stale_reads.explain_stale_reads(handle.name, handle.now())
+                defect := stale_reads.explain_stale_reads(handle.name, handle.get_chain_state())
             ):
                 warn(UserWarning(defect))
     with suppress(InvalidInput):
-        related_apps.warn_of_old_callees(session, handle.now())
+        related_apps.warn_of_old_callees(session, handle.get_chain_state())
     for script in session.known_apps.owners(contract.vk):
         session.ledger.add_owner_script(script)
     if await anyio.to_thread.run_sync(hides_public_seed, handle.description.compiled):
@@ -202,7 +202,7 @@ async def _add_deploy_data(
 
 async def _fetch_deployed_description(session: Session, contract: Contract) -> Description:
     """The description that was deployed with the app."""
-    label = session.labels.show(contract.token)
+    label = session.labels.format_token(contract.token)
     if contract.vk == session.apps.first_pool.vk:
         raise InvalidInput(
             f"{label} is a pool of the first release: no operator signs for it any more",
@@ -218,7 +218,7 @@ async def _fetch_deployed_description(session: Session, contract: Contract) -> D
         )
     raw = session.known_apps.get_description(contract.vk)
     if raw is None:
-        hosts = session.ranked(session.context().roster.keys)
+        hosts = session.open_transport(session.context().roster.keys)
         raw = await session.known_apps.fetch_description(bundle, hosts)
     description = await anyio.to_thread.run_sync(
         shipped_cache.parse_description, raw, bundle.serialize()

@@ -57,12 +57,12 @@ async def read_app_history(
     def is_new(version: MainVersion) -> bool:
         if version.coin.outpoint == bookmark.read or version.txid == bookmark.action:
             return False
-        height = ledger.confirmed_at(version.txid) or ledger.height + 1
+        height = ledger.get_confirmation_height(version.txid) or ledger.height + 1
         return bookmark.action is not None or height > bookmark.above
 
     def iter_new_versions() -> Iterator[MainVersion]:
         versions = takewhile(is_new, iter_main_versions(app))
-        return (each for each in versions if ledger.confirmations(each.txid) >= confirmations)
+        return (each for each in versions if ledger.count_confirmations(each.txid) >= confirmations)
 
     # one for the bookmark
     rows = [*islice(iter_actions_at(app, iter_new_versions()), 1 if most == 0 else most)]
@@ -71,7 +71,7 @@ async def read_app_history(
     result._bookmark = bookmark._replace(  # noqa: SLF001 -- hidden from users, who pass the history as `since`
         read=next((version.coin.outpoint for version in iter_new_versions()), bookmark.read),
         action=rows[0].txid if rows else bookmark.action,
-        block=bookmark.block if height is None else (height, ledger.block(height)[0]),
+        block=bookmark.block if height is None else (height, ledger.get_block(height)[0]),
     )
     return result
 
@@ -83,11 +83,11 @@ def _find_sender_script(app: AsyncDeployedApp, stage: TxStage) -> bytes | None:
     spell = stage.spell
     scripts = [coin.script or None for coin in stage.prevouts]  # None if it is unknown
     if trader := _find_trader_behind_adapter(app, stage):
-        return app.session.context().guard(trader).script_pubkey
+        return app.session.context().get_guarded_address(trader).script_pubkey
     if signers := spell.inputs(app.contract).signers:
         return scripts[signers[0]]
     if caller := past_calls.find_callers(app.session, stage).get(app.contract):
-        return app.session.context().guard(caller).script_pubkey
+        return app.session.context().get_guarded_address(caller).script_pubkey
     guarded_scripts = {
         s for contract in spell.contracts for s in ledger.record.guarded(contract, network)
     }
@@ -145,10 +145,10 @@ def _compute_sender_flows(
 
 def iter_actions_at(app: AsyncDeployedApp, versions: Iterable[MainVersion]) -> Iterator[AppEvent]:
     """Yield the actions that made these versions of the main UTXO."""
-    chain = app.now()
+    chain = app.get_chain_state()
     ledger = app.session.ledger
     main_utxo = chain.pool
-    views = app.views(chain)
+    views = app.make_decoder(chain)
     assert main_utxo is not None
     for version in versions:
         stage = version.stage
@@ -163,10 +163,10 @@ def iter_actions_at(app: AsyncDeployedApp, versions: Iterable[MainVersion]) -> I
         gets = dict(sorted((chain.shown(token), n) for token, n in flows.items() if token))
         gets |= {"sats": flows[None]} if None in flows else {}
         yield AppEvent(
-            ledger.confirmed_at(stage.txid),
+            ledger.get_confirmation_height(stage.txid),
             name,
             stage.txid,
-            views.of(coin),
+            views.decode_coin(coin),
             sender,
             gets=app._label_amounts(gets),  # noqa: SLF001 -- as in a receipt
             stage=stage.index,

@@ -23,7 +23,7 @@ def trace_holdings(
     positions: Sequence[CoinView],
 ) -> list[Counter[str]]:
     """Return what all of the app's coins held after each of its newest actions, and then now."""
-    views = app.views(app.now())
+    views = app.make_decoder(app.get_chain_state())
     has_guarded_coins = len(app.description.coins) > 1
     guarded = sum_holdings(filterfalse(is_escrow, positions))
     totals = [Counter(state.holds) + guarded]

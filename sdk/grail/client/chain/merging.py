@@ -230,5 +230,5 @@ class CoinMerger:
 async def finish_merge(wallet: Payer, record: MultipartRecord) -> Receipts:
     """Merge the coins that an interrupted merge of several transactions has left."""
     token_id, fee_limit, fee_rate = codec.decode(record.arguments)
-    token = None if token_id is None else wallet.labels.token(token_id)
+    token = None if token_id is None else wallet.labels.resolve_token(token_id)
     return await CoinMerger(wallet, token, fee_limit, record.key, fee_rate).run(record)

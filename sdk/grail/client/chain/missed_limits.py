@@ -39,10 +39,10 @@ def _attribute_calls_between(
     ledger = session.ledger
     cause = ""
     while outpoint != target:
-        txid = ledger.spender(outpoint)
-        if txid is None or (tx := ledger.ever_seen(txid)) is None:
+        txid = ledger.get_spender(outpoint)
+        if txid is None or (tx := ledger.get_seen_tx(txid)) is None:
             return _CAUSE_UNDONE
-        parents = ((ledger.ever_seen(i.outpoint.txid), i.outpoint.vout) for i in tx.inputs)
+        parents = ((ledger.get_seen_tx(i.outpoint.txid), i.outpoint.vout) for i in tx.inputs)
         if not any(parent and parent.outputs[vout].script == sender for parent, vout in parents):
             return CAUSE_OTHERS_FASTER
         outputs = map(tx.outpoint, range(len(tx.outputs)))

@@ -54,7 +54,7 @@ async def list_money_elsewhere(wallet: MoneyOwner) -> list[MoneyElsewhere]:
     coins_by_app: dict[Contract, list[Coin]] = {}
     for app, coin in _iter_coins_in_apps(session, await session.refresh(), wallet.account.script):
         coins_by_app.setdefault(app, []).append(coin)
-    apps = sorted(coins_by_app, key=lambda app: session.labels.show(app.token))
+    apps = sorted(coins_by_app, key=lambda app: session.labels.format_token(app.token))
     found += (MoneyElsewhere(app, _describe_coins(session, coins_by_app[app])) for app in apps)
     return found
 
@@ -64,7 +64,7 @@ def _iter_coins_in_apps(
 ) -> Iterator[tuple[Contract, Coin]]:
     ledger = session.ledger
     owner = script_fe(script).to_bytes(32)
-    for app in ledger.contracts():
+    for app in ledger.list_contracts():
         guarded = ledger.record.guarded(app, session.network)
         for coin in ledger.holders(app.nft):
             state = coin.charms[app.nft]
@@ -81,7 +81,8 @@ def _describe_coins(session: Session, coins: Sequence[Coin]) -> str:
         total["sats"] += coin.sats - CARRIER
     tokens = session.labels.denominations
     held = ", ".join(
-        format_amount(n, abbreviate_token(tokens.of(name))) for name, n in (+total).items()
+        format_amount(n, abbreviate_token(tokens.get_denomination(name)))
+        for name, n in (+total).items()
     )
     count = "1 open position" if len(coins) == 1 else f"{len(coins):,} open positions"
     return f"{count} with {held}" if held else count

@@ -90,7 +90,7 @@ class DeployTerms(Serializable):
 
     def with_public_arguments(self, app: Description, arguments: Arguments) -> DeployTerms:
         """Add the arguments, unless one is private: no secret is written to disk."""
-        if app.method(DEPLOY).private or arguments.note_apps or arguments.foreign:
+        if app.get_method(DEPLOY).private or arguments.note_apps or arguments.foreign:
             return self
         inputs = tuple((name, str(number)) for name, number in arguments.private.items())
         return replace(self, inputs=inputs, decimals=arguments.decimals)
@@ -125,7 +125,9 @@ class MultipartDeploy:
                 "wallet.give_up(), or `grail give-up`",
             )
         inputs = {name: int(number) for name, number in terms.inputs}
-        arguments = Arguments((), inputs, types=app.method(DEPLOY).types, decimals=terms.decimals)
+        arguments = Arguments(
+            (), inputs, types=app.get_method(DEPLOY).types, decimals=terms.decimals
+        )
         handle = AsyncDeployedApp(session, app, Contract(bytes(32), terms.vk))
         return cls(wallet, handle, minter, arguments, terms)
 
@@ -180,7 +182,7 @@ class MultipartDeploy:
         first_unsent = max((attempt.index + 1 for attempt in record.attempts), default=0)
         adapters = {adapter.exchange: adapter for adapter in terms.adapters}
         for adapter in terms.missing_adapters[max(first_unsent - terms.first_adapter_index, 0) :]:
-            token = session.ledger.token(int(adapter.exchange))
+            token = session.ledger.find_token(int(adapter.exchange))
             if token and (
                 found := known_adapters.find_adapter(session, token.contract, [adapter.vk])
             ):
@@ -274,7 +276,7 @@ class MultipartDeploy:
             return False
         attempts = progress.record.attempts
         origin = progress.paid_parts.get(0)
-        if origin is not None and self.wallet.session.ledger.spender(OutPoint(origin.txid, 0)):
+        if origin is not None and self.wallet.session.ledger.get_spender(OutPoint(origin.txid, 0)):
             return True
         origin_txids = [attempt.txid for attempt in attempts if attempt.index == 0]
         has_minters = len(origin_txids) < len(attempts)
@@ -288,7 +290,11 @@ class MultipartDeploy:
         session = wallet.session
         assert self.minter is not None
         local_trust.record_deploy(session, self.minter, OwnTokenMinter)
-        owner = session.context().guard(Contract(identity_of(origin), terms.vk)).script_pubkey
+        owner = (
+            session.context()
+            .get_guarded_address(Contract(identity_of(origin), terms.vk))
+            .script_pubkey
+        )
         session.ledger.add_owner_script(owner)
         app = AsyncDeployedApp(session, self.minter, Contract(bytes(32), terms.minter_vk))
         arguments = Arguments((), {"owner": script_fe(owner)})
@@ -298,7 +304,7 @@ class MultipartDeploy:
         key = self.step_key and f"{self.step_key} minter {field}"
         send_minter = partial(app.send, wallet, once=key, fee_rate=terms.fee_rate)
         receipt = await parts.send(terms.token_fields.index(field) + 1, operation, send_minter)
-        tx = await session.known(receipt.txid)
+        tx = await session.fetch_transaction(receipt.txid)
         app.contract = Contract(identity_of(tx.inputs[0].outpoint), terms.minter_vk)
         return app, receipt
 
@@ -327,9 +333,9 @@ class MultipartDeploy:
         send_adapter = partial(app.send, wallet, once=key, fee_rate=terms.fee_rate)
         index = terms.first_adapter_index + terms.missing_adapters.index(adapter)
         receipt = await parts.send(index, operation, send_adapter)
-        tx = await session.known(receipt.txid)
+        tx = await session.fetch_transaction(receipt.txid)
         app.contract = Contract(identity_of(tx.inputs[0].outpoint), adapter.vk)
-        if (exchange := session.ledger.token(int(adapter.exchange))) is not None:
+        if (exchange := session.ledger.find_token(int(adapter.exchange))) is not None:
             known_adapters.give_name(session, exchange.contract, app.contract)
         # Other deployers may use it at once, even if the rest of this call is never sent.
         has_keys = not has_seeded_keys(rules.compiled.bundle)
@@ -349,7 +355,7 @@ def drop_replaced_deploys(
         return
     session = wallet.session
     outbox = session.outbox
-    locked = outbox.locks.locked()
+    locked = outbox.locks.read_locked_coins()
     for call in list_progress(session, wallet.account.script):
         record = call.record
         if record.kind != KIND or record.lock in locked or not call.open:
@@ -377,5 +383,5 @@ def _load_description(session: Session, vk: bytes) -> Description | None:
     bundle = session.known_apps.get_bundle(vk)
     if raw is None or bundle is None:
         return None
-    session.ledger.learn(bundle)
+    session.ledger.add_bundle(bundle)
     return shipped_cache.parse_description(raw, bundle.serialize())

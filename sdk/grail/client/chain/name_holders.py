@@ -31,7 +31,7 @@ async def check_name(
 def find_replaced_holder(session: Session, name: str | None, kind: NameKind) -> App | None:
     """Return the token or app that has a name, if it gives that up for a new one of this kind."""
     labels = session.labels
-    if name is None or (holder := labels.taken(name)) is None:
+    if name is None or (holder := labels.find_name_holder(name)) is None:
         return None
     _, token = holder
     return token if may_take_name(labels, name, kind, partial(_find_kind, session)) else None

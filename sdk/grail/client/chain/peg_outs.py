@@ -97,10 +97,14 @@ def _explain_errors(session: Session, funding: Purse, burn: int, pay_to: bytes) 
     """Give a small peg-out a minimum that works, and tell a robbed vault from a busy one."""
     app = session.apps.zkbtc
     try:
-        with verify_advised_minimum(session.context(), app, session.vault(), funding, pay_to):
+        with verify_advised_minimum(
+            session.context(), app, session.list_vault_coins(), funding, pay_to
+        ):
             yield
     except InsufficientFunds as exc:
-        coins = session.ledger.at(session.ledger.record.guarded(session.zkbtc, session.network))
+        coins = session.ledger.list_coins_at_scripts(
+            session.ledger.record.guarded(session.zkbtc, session.network)
+        )
         backing = sum(coin.sats for coin in coins if not coin.charms)
         balance = sum(coin.units(session.zkbtc.token) for coin in funding.coins)
         if not backing < burn <= balance:
@@ -117,7 +121,12 @@ def _explain_errors(session: Session, funding: Purse, burn: int, pay_to: bytes) 
 
 def _draft_all(session: Session, funding: Purse, burn: int, pay_to: bytes) -> list[Assembled]:
     parts = draft_parts(
-        session.context(), session.apps.zkbtc, session.vault(), funding, burn=burn, pay_to=pay_to
+        session.context(),
+        session.apps.zkbtc,
+        session.list_vault_coins(),
+        funding,
+        burn=burn,
+        pay_to=pay_to,
     )
     return [*parts]
 
@@ -175,7 +184,7 @@ class _PegOutCall:
         if len(receipts) == 1:
             return receipts[0]
         session = self._session
-        txs = [await session.known(receipt.txid) for receipt in receipts]
+        txs = [await session.fetch_transaction(receipt.txid) for receipt in receipts]
         return PegOutReceipt.from_parts(receipts, sum(count_burned(session, tx) for tx in txs))
 
     async def _has_next_part(self) -> bool:
@@ -212,13 +221,13 @@ class _PegOutCall:
         intent = self.terms.make_intent(index)
         for job in recovery.list_retryable(session, self.wallet.account.script, key):
             if job.intent == intent:
-                depth = session.outbox.status(job, session.ledger).depth
+                depth = session.outbox.get_status(job, session.ledger).depth
                 if key is not None or depth <= hints.REPEAT_BLOCKS:
                     return True
         return False
 
     def _count_held(self) -> int:
-        coins = self._session.held(self.wallet.account.script)
+        coins = self._session.list_held_coins(self.wallet.account.script)
         return sum(coin.units(self._session.zkbtc.token) for coin in coins)
 
     # ---- one part
@@ -235,7 +244,7 @@ class _PegOutCall:
 
         def build(funding: Purse) -> Assembled:
             nonlocal remaining, burn
-            vault = session.vault()
+            vault = session.list_vault_coins()
             remaining = size.measure()
             is_first = index == 0 and parts.record is None
             if is_first:
@@ -282,7 +291,7 @@ class _PegOutCall:
         It then asks for that peg-out's rest, or differs from it only by having a key.
         """
         session, terms = self._session, self.terms
-        locked = session.outbox.locks.locked()
+        locked = session.outbox.locks.read_locked_coins()
         for call in list_progress(session, self.wallet.account.script):
             record = call.record
             is_waiting = call.is_partly_paid and call.is_resumable and record.lock not in locked
@@ -318,7 +327,7 @@ class _PegOutCall:
         session = self._session
 
         def should_divide(coins: Sequence[Coin]) -> bool:
-            chain = session.ledger.unconfirmed_below(coin.outpoint for coin in coins)
+            chain = session.ledger.find_unconfirmed_sources(coin.outpoint for coin in coins)
             # An older node would not relay the branches, and longer chains need none.
             has_long_chains = cluster_limits.uses_clusters(session.configuration.max_unconfirmed)
             return session.node_has_clusters and not has_long_chains and len(chain) == BRANCH_DEPTH
@@ -338,5 +347,7 @@ class _PegOutCall:
         session = self._session
         parts = _draft_all(session, funding, units, self.terms.pay_to)
         if isinstance(self.wallet.account, WatchOnlyAccount):
-            raise make_psbt_size_error(session.vault(), funding, session.zkbtc.token, units)
+            raise make_psbt_size_error(
+                session.list_vault_coins(), funding, session.zkbtc.token, units
+            )
         check_total_fee(parts, units, self.terms.fee_limit)

@@ -141,18 +141,20 @@ async def swap(
     sale = get_pair_sales(app.description, app.name)[side]
     action = sale.method.name
     quotes = list[PathQuote]()
-    last_state, quoted_outpoints = app.now(), list[OutPoint]()
+    last_state, quoted_outpoints = app.get_chain_state(), list[OutPoint]()
 
     def quote_arguments() -> Arguments:
         nonlocal last_state, market
-        if (chain := app.now()) != last_state or sale.prices:  # an oracle needs no transaction
+        if (
+            chain := app.get_chain_state()
+        ) != last_state or sale.prices:  # an oracle needs no transaction
             last_state, market = chain, _build_swap_market(app, wallet.account.script)
         assert chain.pool is not None
         try:
             quotes.append(order.quote([market], session.ledger.height, quotes))
         except LimitMissed as exc:
-            if quoted_outpoints and (spender := session.ledger.spender(quoted_outpoints[-1])):
-                quoted = format_short_amount(quotes[-1].taken, market.denomination(1 - side))
+            if quoted_outpoints and (spender := session.ledger.get_spender(quoted_outpoints[-1])):
+                quoted = format_short_amount(quotes[-1].taken, market.get_denomination(1 - side))
                 message = f"{exc.args[0]}; {spender} was faster, the quote was {quoted}"
                 exc.args = (message, *exc.args[1:])
             raise

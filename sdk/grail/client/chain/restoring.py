@@ -30,7 +30,7 @@ def restore_from_mnemonic(
 ) -> Account:
     """Store the key derived from the seed words. Raises `InvalidInput` if the name is taken."""
     account = Account.from_words(Path(file).stem, chain, mnemonic, passphrase)
-    account.keep_in(store, file)
+    account.save_if_missing(store, file)
     return account
 
 
@@ -94,7 +94,7 @@ def report_coins_elsewhere(
             f"this wallet does not see coins from before block {ledger.first:,}. If this seed "
             f"has any, send them to {account.address} with another wallet program"
         )
-    coins = ledger.at(used_scripts - {account.script})
+    coins = ledger.list_coins_at_scripts(used_scripts - {account.script})
     if not coins:
         return ""
     addresses = [
@@ -113,7 +113,7 @@ def _derive_scripts_to_gap_limit(
     ledger: Ledger, mnemonic: str, passphrase: str
 ) -> dict[bytes, bool]:
     """The seed's scripts up to the gap limit, each with whether it was ever paid."""
-    paid_scripts = {output.script for tx in ledger.newest() for output in tx.outputs}
+    paid_scripts = {output.script for tx in ledger.iter_newest_first() for output in tx.outputs}
     is_used = dict[bytes, bool]()
     for branch in (RECEIVE, CHANGE):
         next_index = 0
@@ -124,7 +124,9 @@ def _derive_scripts_to_gap_limit(
             for index in range(next_index, count):
                 script = taproot.output(KeyPair(secrets[index]).public).script_pubkey
                 # no coinbase in `paid`
-                is_used[script] = script in paid_scripts or bool(ledger.at([script]))
+                is_used[script] = script in paid_scripts or bool(
+                    ledger.list_coins_at_scripts([script])
+                )
                 if is_used[script]:
                     end_index = index + 1 + GAP_LIMIT
             next_index = count

@@ -95,7 +95,7 @@ async def retry_calls(wallet: Deployer) -> Receipts:
     except GrailError as error:
         errors.append(error)
     for record in records:
-        if record.lock in session.outbox.locks.locked():
+        if record.lock in session.outbox.locks.read_locked_coins():
             continue  # another call works on it
         try:
             receipts += await finish_parts(wallet, record)

@@ -65,10 +65,14 @@ async def read_reserves(session: Session) -> Reserves:
     ledger = session.ledger
     zkbtc = session.zkbtc
     script_sets = (
-        ledger.record.guarded(contract, session.network) for contract in ledger.contracts()
+        ledger.record.guarded(contract, session.network) for contract in ledger.list_contracts()
     )
     guarded_scripts = {script for scripts in script_sets for script in scripts}
-    coins = [coin for coin in ledger.at(guarded_scripts) if zkbtc.nft not in coin.charms]
+    coins = [
+        coin
+        for coin in ledger.list_coins_at_scripts(guarded_scripts)
+        if zkbtc.nft not in coin.charms
+    ]
     supply = sum(units(coin.charms, zkbtc.token) for coin in ledger.holders(zkbtc.token))
     vault_scripts = ledger.record.guarded(zkbtc, session.network)
     vault = tuple(coin for coin in coins if not coin.charms and coin.output.script in vault_scripts)

@@ -43,13 +43,13 @@ class PublishedTheft:
 
 def find_thefts(session: Session, contract: Contract) -> list[PublishedTheft]:
     """Return the thefts of an app's coins, or of zkBTC's vault and deposits, the newest first."""
-    thefts = (read_theft(session, contract, tx) for tx in session.ledger.newest())
+    thefts = (read_theft(session, contract, tx) for tx in session.ledger.iter_newest_first())
     return [theft for theft in thefts if theft]
 
 
 def read_theft(session: Session, contract: Contract, tx: Tx) -> PublishedTheft | None:
     """Return what a transaction has stolen from one app, or None if it has not."""
-    verdict = session.ledger.verdict(tx.txid)
+    verdict = session.ledger.get_verdict(tx.txid)
     if verdict is None or not (is_void(verdict) or _was_let_through(verdict, contract)):
         return None
     return _measure_theft(session, contract, tx, is_void=is_void(verdict))
@@ -65,7 +65,7 @@ def describe_theft(session: Session, tx: Tx) -> str:
             losses.append(describe_vault_loss(theft))
         elif theft:
             lost = format_funds(theft.lost, session.labels) or "its state"
-            losses.append(f"{session.labels.show(contract.token)} lost {lost}")
+            losses.append(f"{session.labels.format_token(contract.token)} lost {lost}")
     return "; ".join(losses)
 
 
@@ -103,7 +103,9 @@ def sum_funds(coins: Iterable[Coin], labels: Labels) -> Counter[str]:
     """Return what some coins hold, by name. Sats that only carry charms are left out."""
     total = Counter[str]()
     for coin in coins:
-        total.update({labels.show(app): n for app, n in coin.charms.items() if app.tag == TOKEN})
+        total.update(
+            {labels.format_token(app): n for app, n in coin.charms.items() if app.tag == TOKEN}
+        )
         total["sats"] += max(coin.sats - CARRIER, 0) if coin.charms else coin.sats
     return +total
 
@@ -111,7 +113,7 @@ def sum_funds(coins: Iterable[Coin], labels: Labels) -> Counter[str]:
 def format_funds(funds: Mapping[str, int], labels: Labels) -> str:
     """Format a result of `sum_funds`."""
     return " and ".join(
-        format_amount(n, labels.denominations.of(name)) for name, n in funds.items()
+        format_amount(n, labels.denominations.get_denomination(name)) for name, n in funds.items()
     )
 
 

@@ -198,7 +198,7 @@ class StatedFee:
                 **{n: values_by_role[role] for n, role in self._roles.items()}
             )
         except Refusal as rejection:
-            reason = rejection.error().args[0]
+            reason = rejection.make_error().args[0]
             raise InvalidInput(
                 f"{self._name} cannot compute the fee for {amount_in:,}: {reason}"
             ) from None
@@ -235,7 +235,7 @@ class StatedReserves:
             if not app.uses_others and len(app.kinds) == 1:
                 self._check_holdings(tx, instance, reserves)
         except Refusal as rejection:
-            reason = rejection.error().args[0]
+            reason = rejection.make_error().args[0]
             raise InvalidInput(f"{self._subject}, which fails: {reason}") from None
         finally:
             current_plain_call.reset(context_token)

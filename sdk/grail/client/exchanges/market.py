@@ -167,7 +167,7 @@ class Quotes:
     source: ExchangeClass | None = field(default=None, compare=False, repr=False, kw_only=True)
     """The app's class, if this program has it."""
     trials: Quotes | None = field(default=None, compare=False, repr=False, kw_only=True)
-    """The same market with a faster `run` and without useful errors, for `tried`."""
+    """The same market with a faster `run` and without useful errors, for `try_sell`."""
     fixed_fee: Fraction | None = field(default=None, compare=False, repr=False, kw_only=True)
     """The fee of a built-in pool, which is known without its class."""
     trade_prices: TradePrices = field(
@@ -225,22 +225,22 @@ class Quotes:
             return self.siblings.names
         return dict(zip(self.pair, self.names, strict=True))
 
-    def denomination(self, side: int) -> Denomination:
+    def get_denomination(self, side: int) -> Denomination:
         """The name and the decimals of one token of the pair."""
-        return self.denominations.of(self.names[side])
+        return self.denominations.get_denomination(self.names[side])
 
     @property
     def price_scale(self) -> PriceScale:
         """How displays show `price`."""
-        return PriceScale.from_pair(self.denomination(0), self.denomination(1))
+        return PriceScale.from_pair(self.get_denomination(0), self.get_denomination(1))
 
-    def each_pair(self) -> list[Quotes]:
+    def list_pair_markets(self) -> list[Quotes]:
         """The markets of all pairs of the exchange."""
         if self.siblings is None:
             return [self]
         return [self.siblings.market(index) for index, _ in enumerate(combinations(self.tokens, 2))]
 
-    def between(self, one: App, other: App) -> Quotes:
+    def select_pair(self, one: App, other: App) -> Quotes:
         """The exchange's market for two tokens. Raises `InvalidInput` if it has none."""
         if {one, other} == {*self.pair}:
             return self
@@ -252,7 +252,7 @@ class Quotes:
             f"are {', '.join(self.tokens.values())}"
         )
 
-    def side(self, give: App) -> int:
+    def get_side(self, give: App) -> int:
         """The side of a token. Raises `InvalidInput` for any other token."""
         if give not in self.pair and give in self.tokens:
             raise InvalidInput(
@@ -267,8 +267,8 @@ class Quotes:
         return self.pair.index(give)
 
     def other(self, give: App) -> App:
-        """The token that `give` buys. Raises the same error as `side`."""
-        return self.pair[1 - self.side(give)]
+        """The token that `give` buys. Raises the same error as `get_side`."""
+        return self.pair[1 - self.get_side(give)]
 
     # ---- trades
 
@@ -285,7 +285,7 @@ class Quotes:
         try:
             run = self.run(side, units)
         except GrailError as exc:
-            offer = format_amount(units, self.denomination(side))
+            offer = format_amount(units, self.get_denomination(side))
             message = f"{self.name} refuses {offer}: {exc.args[0]}"
             raise InvalidInput(message, hint=exc.hint or "try another amount") from exc
         amount_in = -run.gets[side]
@@ -293,11 +293,13 @@ class Quotes:
         if amount_in > units or amount_out < 0 or run.is_costly:
             raise InvalidInput(
                 f"{self.name} would take more than "
-                f"the {format_amount(units, self.denomination(side))} offered",
+                f"the {format_amount(units, self.get_denomination(side))} offered",
                 hint=_NOT_A_TRADE_HINT,
             )
         if amount_in < 1 or amount_out < 1:
-            message = f"{format_amount(units, self.denomination(side))} buys nothing at {self.name}"
+            message = (
+                f"{format_amount(units, self.get_denomination(side))} buys nothing at {self.name}"
+            )
             raise InvalidInput(message, hint=self._explain_empty_trade(side, units, run))
         if len(self._fills) >= MAX_CACHED_FILLS:
             self._fills.clear()
@@ -315,7 +317,7 @@ class Quotes:
                 return "pay in more"
             if run.gets[side]:
                 # Only net amounts are known, so a payout looks the same as a partly taken offer.
-                returned = format_amount(units + run.gets[side], self.denomination(side))
+                returned = format_amount(units + run.gets[side], self.get_denomination(side))
                 return (
                     f"its action returns {returned} but pays no {wanted}: {advice}. "
                     "If that is only your change, offer more"
@@ -325,7 +327,7 @@ class Quotes:
             "ranges, send it once with wallet.use(...); otherwise, try another exchange"
         )
 
-    def tried(self, side: int, units: int) -> Fill | None:
+    def try_sell(self, side: int, units: int) -> Fill | None:
         """As `sell`, but None in place of an error."""
         if self.needs_reserve and not self.reserves[1 - side]:
             return None  # a search for an accepted amount would run the circuit dozens of times
@@ -347,14 +349,15 @@ class Quotes:
         if rate and 1 <= wanted <= MAX_AMOUNT:
             guess = min(ceil(wanted / rate), MAX_AMOUNT)
             for _ in range(4):  # each step leaves only the price impact's part of the error
-                if (estimate := self.tried(side, guess)) is not None:
+                if (estimate := self.try_sell(side, guess)) is not None:
                     guess = min(max(estimate.paid * wanted // estimate.taken, 1), MAX_AMOUNT)
             if (fill := self._find_smallest_offer(side, wanted, guess, accepted_offer)) is not None:
                 return fill
         raise InvalidInput(
-            f"no payment buys {format_amount(wanted, self.denomination(1 - side))} at {self.name}, "
+            f"no payment buys {format_amount(wanted, self.get_denomination(1 - side))} "
+            f"at {self.name}, "
             "which holds "
-            f"{format_short_amount(self.reserves[1 - side], self.denomination(1 - side))}",
+            f"{format_short_amount(self.reserves[1 - side], self.get_denomination(1 - side))}",
             hint="buy less",
         )
 
@@ -364,7 +367,7 @@ class Quotes:
         """Search around a guess. A rejected offer above `accepted_offer` counts as too large."""
 
         def is_upper_bound(units: int) -> bool:
-            fill = self.tried(side, units)
+            fill = self.try_sell(side, units)
             return units > accepted_offer if fill is None else fill.taken >= amount_out
 
         low = guess
@@ -379,12 +382,12 @@ class Quotes:
         while high - low > 1:
             middle = (low + high) // 2
             low, high = (low, middle) if is_upper_bound(middle) else (middle, high)
-        best_fill = self.tried(side, high)
+        best_fill = self.try_sell(side, high)
         return best_fill if best_fill is not None and best_fill.taken >= amount_out else None
 
     # ---- prices
 
-    def rate(self, side: int) -> Fraction:
+    def compute_rate(self, side: int) -> Fraction:
         """The units that one unit buys in a tiny trade, after the fee. 0 if nothing is bought."""
         return self._get_cached_rate(side).units
 
@@ -397,7 +400,7 @@ class Quotes:
         return source.read_price(source.read_state())
 
     def small_offer(self, side: int) -> int:
-        """An offer that pays the fee which `rate` includes, and is not dominated by rounding."""
+        """An offer that pays the fee in `compute_rate`, and is not dominated by rounding."""
         return self._get_cached_rate(side).accepted
 
     @property
@@ -450,7 +453,7 @@ class Quotes:
 
     def cost(self, side: int, paid: int, taken: int) -> float:
         """The fraction that a trade loses against `price`, by its fee and its price impact."""
-        fair_out = float(paid * self.rate(side))
+        fair_out = float(paid * self.compute_rate(side))
         return max(1 - taken / fair_out * (1 - (self.fee or 0)), 0.0) if fair_out else 0.0
 
     def fee_in(self, side: int, paid: int, taken: int) -> int:
@@ -475,7 +478,10 @@ class Quotes:
 
         def narrow_fee_factors(fee_factors: range, side: int, units: int) -> range:
             """Return those fee factors (`SCALE` less the fee) that explain a trade."""
-            fill, reserve_in, reserve_out = self.tried(side, units), *self.reserves[:: 1 - 2 * side]
+            fill, reserve_in, reserve_out = (
+                self.try_sell(side, units),
+                *self.reserves[:: 1 - 2 * side],
+            )
             amount_in, amount_out = (units, 0) if fill is None else (fill.paid, fill.taken)
 
             def compute_output(factor: int) -> int:
@@ -496,7 +502,7 @@ class Quotes:
             reverse_offer = 2 * large_reserve
         elif 1_000 <= small_reserve < 10**6:  # `other` is too coarse to show a fee on the output
             reverse_offer = large_reserve // 4
-        if not small_reserve or self.tried(side, large_offer) is None:
+        if not small_reserve or self.try_sell(side, large_offer) is None:
             return {}
         fee_factors = range(1, SCALE + 1)
         for trade in ((side, large_offer), (side, second_offer), (1 - side, reverse_offer)):
@@ -509,7 +515,9 @@ class Quotes:
             fee_factors = narrow_fee_factors(fee_factors, side, draining_offer)
             if fee_factors == previous_factors:
                 break
-        if not fee_factors or (small_reserve > 1 and self.tried(1 - side, reverse_offer) is None):
+        if not fee_factors or (
+            small_reserve > 1 and self.try_sell(1 - side, reverse_offer) is None
+        ):
             return {}
         # the roundest
         factor = Fraction(max(fee_factors, key=lambda factor: (gcd(factor, 100), factor)), SCALE)
@@ -573,7 +581,11 @@ class Quotes:
         """The cost at size 0. A smaller trade checks a steep rise, which may be a fee's step."""
         cost = _extrapolate_cost_to_zero(small, large)
         is_steep = cost < (1 - STEEP_IMPACT) * small.paid / small.taken
-        if is_steep and (half := self.tried(side, small.offered // 2)) and half.paid < small.paid:
+        if (
+            is_steep
+            and (half := self.try_sell(side, small.offered // 2))
+            and half.paid < small.paid
+        ):
             smaller_trade_cost = _extrapolate_cost_to_zero(half, small)
             if smaller_trade_cost > cost * (
                 1 + _estimate_rounding_error(half)
@@ -583,7 +595,7 @@ class Quotes:
 
     def _measure_rate_after_fixed_fee(self, side: int, small: Fill) -> Rate | None:
         """The rate of the first units after a fee for each trade, if the trades show such a fee."""
-        fills = [self.tried(side, n * small.offered) for n in (2, 3, 4)]
+        fills = [self.try_sell(side, n * small.offered) for n in (2, 3, 4)]
         increments = [
             fill._replace(paid=fill.paid - small.paid, taken=fill.taken - small.taken)
             for fill in fills
@@ -616,15 +628,15 @@ class Quotes:
         upwards = (first_offer << shift for shift in range(0, 65 - first_offer.bit_length(), 2))
         downwards = (first_offer >> shift for shift in range(4, first_offer.bit_length(), 4))
         offers = (units for series in (upwards, downwards, [reserve_in // 2]) for units in series)
-        fill = next(filter(None, (self.tried(side, units) for units in offers)), None)
+        fill = next(filter(None, (self.try_sell(side, units) for units in offers)), None)
         while fill is not None and 64 * compute_reserve_drop(fill) > reserve_out:  # nearly sold out
-            if (smaller := self.tried(side, min(fill.offered, 4 * fill.paid) // 16)) is None:
+            if (smaller := self.try_sell(side, min(fill.offered, 4 * fill.paid) // 16)) is None:
                 break
             fill = smaller
         while fill is not None:
             yield fill
             last = fill
-            fill = self.tried(side, 4 * fill.offered)
+            fill = self.try_sell(side, 4 * fill.offered)
             if 2 * compute_reserve_drop(last) > reserve_out or (fill and fill.paid <= last.paid):
                 return
 
@@ -648,7 +660,7 @@ class Quotes:
         return [*reversed(left), self.provider_reserves, *right]
 
     def _sample_curve_side(self, side: int, count: int, spread: float) -> list[tuple[int, int]]:
-        if not (rate := self.rate(side)):
+        if not (rate := self.compute_rate(side)):
             return []
         reserves = self.provider_reserves
         size = max(reserves[side], float(reserves[1 - side] / rate))
@@ -658,11 +670,11 @@ class Quotes:
         last: Fill | None = None
         for step in range(1, count + 1):
             units = int(min(size * (spread ** (step / count) - 1), MAX_AMOUNT))
-            fill = market.tried(side, units - already_paid)
+            fill = market.try_sell(side, units - already_paid)
             if last is not None and (fill is None or fill.paid <= last.paid < last.offered):
                 market = last.run.then()
                 already_paid = already_paid + last.paid
-                fill = market.tried(side, units - already_paid)
+                fill = market.try_sell(side, units - already_paid)
             if (last := fill) is not None:
                 points.append(self.get_reserves_after(last))
         return points

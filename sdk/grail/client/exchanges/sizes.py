@@ -86,7 +86,7 @@ def measure_trade_loss(
     if not size_parameters or arguments[size_parameters[0]] < 100:
         return None
     reduced_arguments = {**arguments, size_parameters[0]: arguments[size_parameters[0]] // 100}
-    pair = tokens.of_pair(token_in, token_out)
+    pair = tokens.get_pair(token_in, token_out)
     loss = None
     for plan in planners:
         loss = None
@@ -146,7 +146,7 @@ def measure_declared_trade_loss(
         loss = None
         if (fair := measure_fair_output(plan)) is None:
             continue
-        pair = tokens.of_pair(token_in, token_out)
+        pair = tokens.get_pair(token_in, token_out)
         loss = TradeLoss(-flow_in, amount_out, fair, pair, _SMALL_TRADE_PRICE)
         if not is_loss_too_high(loss.basis_points):
             break
@@ -181,7 +181,9 @@ def format_lopsided_deposit_warning(
     low_ratio, high_ratio = sorted(units / max(offer, 1) for (units, _), offer in pairs)
     if not 0 < low_ratio * MAX_PRICE_RATIO < high_ratio <= 1:
         return ""
-    taken = " and ".join(format_amount(units, tokens.of(name)) for units, name in sorted(payments))
+    taken = " and ".join(
+        format_amount(units, tokens.get_denomination(name)) for units, name in sorted(payments)
+    )
     suffix = " units" if any(name in tokens.decimals for _, name in payments) else ""
     return (
         f"of the amounts {offers[0]:,} and {offers[1]:,}{suffix}, this takes "
@@ -219,23 +221,28 @@ def check_order(
             ) from None
     if len(holdings) == len(payout) == 1:
         [(token_in, amount_in)], [(token_out, amount_out)] = holdings.items(), payout.items()
-        check_minimum_scale(written_minimum, amount_out, tokens.of(token_out), keyword)
-        warn_of_low_minimum(min_out, amount_out, tokens.of(token_out), waits=True, keyword=keyword)
+        check_minimum_scale(
+            written_minimum, amount_out, tokens.get_denomination(token_out), keyword
+        )
+        warn_of_low_minimum(
+            min_out, amount_out, tokens.get_denomination(token_out), waits=True, keyword=keyword
+        )
         if checks_size:
             with suppress(Unsatisfied):
                 small_out = quote_payout({token_in: amount_in // 100}).get(token_out, 0)
                 small_trade = amount_in // 100, small_out
-                pair = tokens.of_pair(token_in, token_out)
+                pair = tokens.get_pair(token_in, token_out)
                 loss = _compare_with_small_trade(amount_in, amount_out, small_trade, pair)
                 if loss is not None and is_loss_too_high(loss.basis_points):
                     warn(UserWarning(loss.describe()))
         if min_out > 2 * amount_out:
             message = (
-                f"{label}: {format_limit(keyword, min_out, tokens.of(token_out))}, "
-                f"and this would get {format_amount(amount_out, tokens.of(token_out))} now"
+                f"{label}: {format_limit(keyword, min_out, tokens.get_denomination(token_out))}, "
+                "and this would get "
+                f"{format_amount(amount_out, tokens.get_denomination(token_out))} now"
             )
             message += ": nobody fills it until the price is more than twice as good"
-            token = tokens.of(token_out)
+            token = tokens.get_denomination(token_out)
             warn(make_limit_warning(message, "high_minimum", min_out, amount_out, token))
     if sats > MUCH:
         message = f"{label}: whoever fills it keeps the {format_amount(sats)} in it"

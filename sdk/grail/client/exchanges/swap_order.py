@@ -86,13 +86,13 @@ def read_swap_order(  # noqa: PLR0917 -- the parameters of `swap`
             give = pool.tokens[0]
             buy = pool.buy
             units = (pool.offered or pool.amount_in) if buy is None else None
-        if get is None and give is not None and labels.token(give) == pool.tokens[0]:
+        if get is None and give is not None and labels.resolve_token(give) == pool.tokens[0]:
             get = pool.tokens[1:]
         pool = pool.pools
     pools = read_pools(labels, pool)
     if give is None:
         raise WrongArguments("swap: the token to pay is missing", hint="pass it after the pool")
-    token = labels.token(give)
+    token = labels.resolve_token(give)
     is_max = type(units) is not int and is_max_word(units)
     if units is not None and type(units) is not int and not is_max:
         units = read_units(labels, units, token)
@@ -262,8 +262,8 @@ class Order:
         if self.bound is None and self.shown is None:
             return
         # In the units of the quote's card, beside which a user reads the error.
-        tokens = quote.denominations.for_display(quote.names)
-        names = tokens.of_pair(quote.names[0], quote.names[-1])
+        tokens = quote.denominations.select_for_display(quote.names)
+        names = tokens.get_pair(quote.names[0], quote.names[-1])
         quoted_route = self.shown
         self._check_bound(quote.paid, quote.taken, names)
         if quoted_route is None:
@@ -332,7 +332,9 @@ def describe_last_quote(order: Order, quotes: Sequence[PathQuote]) -> str:
     quote = quotes[-1]
     offers = [0 if order.buying else order.size, *(fill.taken for fill in quote.fills)]
     payments = [fill.paid for fill in quote.fills]
-    tokens = list(map(quote.denominations.for_display(quote.names).of, quote.names))
+    tokens = list(
+        map(quote.denominations.select_for_display(quote.names).get_denomination, quote.names)
+    )
     return " ".join(format_leftovers(describe_leftovers(offers, payments, tokens)))
 
 

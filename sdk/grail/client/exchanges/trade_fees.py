@@ -80,7 +80,7 @@ def describe_fee_rate(market: Quotes) -> str:
     shares = list[Fraction]()
     for side, reserve in enumerate(market.provider_reserves if market.source else ()):
         for divisor in (1_000, 100, 10):
-            if (fill := market.tried(side, reserve // divisor)) is None:
+            if (fill := market.try_sell(side, reserve // divisor)) is None:
                 continue
             fee = report_trade_fee(market, side, fill.paid, fill.taken)
             if fee.share is None:

@@ -22,7 +22,7 @@ from grail.contract.reflection.source import iter_subclasses
 
 def find_loaded_enums(description: Description) -> Iterator[type[Enum]]:
     """Yield this process's enums that have the name and the members of one that an app shows."""
-    leaves = (leaf for type_ in _iter_output_types(description) for leaf in type_.leaves(None))
+    leaves = (leaf for type_ in _iter_output_types(description) for leaf in type_.iter_leaves(None))
     enum_types = {leaf.type for leaf in leaves if isinstance(leaf.type, EnumType)}
     if not enum_types:
         return

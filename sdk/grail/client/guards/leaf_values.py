@@ -19,14 +19,14 @@ from grail.contract.datatypes.maps.journal import Column
 def iter_row_leaves(columns: Sequence[Column], row: Sequence[int]) -> Iterator[Leaf]:
     """Yield the leaves of a map's key, value or whole entry."""
     for column, number in zip(columns, row, strict=False):  # a removed entry has no value
-        yield from column.abi.leaves(number, column.name)
+        yield from column.abi.iter_leaves(number, column.name)
 
 
 def iter_field_leaves(coin_class: CoinClass, fields: Sequence[int]) -> Iterator[Leaf]:
     """Yield the leaves of a coin, given the whole stored number of each field."""
     # A pickled simulation may hold coins whose class now has other fields.
     for (name, _), type_, number in zip(coin_class.fields, coin_class.types, fields, strict=False):
-        yield from type_.leaves(number, name)
+        yield from type_.iter_leaves(number, name)
 
 
 def read_state_fields(coin_class: CoinClass, state: Sequence[Any]) -> tuple[int, ...]:
@@ -56,11 +56,11 @@ def decode_field_leaves(
 
     def decode(type_: Scalar, number: int) -> dict[str, Any]:
         # With the flags last, a message about the first difference names the value itself.
-        leaves = sorted(type_.leaves(number, "{}"), key=lambda leaf: leaf.is_presence_flag)
+        leaves = sorted(type_.iter_leaves(number, "{}"), key=lambda leaf: leaf.is_presence_flag)
         return {leaf.path: decode_leaf(leaf, names) for leaf in leaves}
 
     values: dict[str, Any] = {}
-    for name, decoded in coin_class.shown(fields, decode).items():
+    for name, decoded in coin_class.format_fields(fields, decode).items():
         if isinstance(decoded, list):
             values |= {path.format(name): [item[path] for item in decoded] for path in decoded[0]}
         else:
@@ -71,7 +71,7 @@ def decode_field_leaves(
 def iter_input_leaves(types: Mapping[str, AbiType], inputs: Mapping[str, int]) -> Iterator[Leaf]:
     """Yield the leaves of a call's arguments, given their types and the private inputs."""
     for name, type_ in _find_input_types(types, inputs).items():
-        yield from type_.leaves(inputs[name], name)
+        yield from type_.iter_leaves(inputs[name], name)
 
 
 def flatten_inputs(types: Mapping[str, AbiType], inputs: Mapping[str, int]) -> dict[str, int]:
@@ -82,7 +82,7 @@ def flatten_inputs(types: Mapping[str, AbiType], inputs: Mapping[str, int]) -> d
         if name not in input_types:  # such as a part of a signed price
             flat[name] = number
             continue
-        for leaf in input_types[name].leaves(number, name):
+        for leaf in input_types[name].iter_leaves(number, name):
             if leaf.number is not None and not leaf.is_presence_flag:
                 flat[leaf.path] = leaf.number
     return flat

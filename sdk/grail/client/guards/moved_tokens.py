@@ -154,7 +154,7 @@ def _sum_moves(moves: Iterable[Move]) -> Counter[tuple[Asset, str]]:
 
 
 def _format_asset(labels: Labels, units: int, asset: Asset) -> str:
-    return format_amount(units, "sats" if asset is None else labels.denomination(asset))
+    return format_amount(units, "sats" if asset is None else labels.get_denomination(asset))
 
 
 def _check_equal_numbers(
@@ -225,4 +225,4 @@ def _format_token_hint(units: int) -> str:
 
 
 def _format_moved(labels: Labels, units: int, token: App) -> str:
-    return format_amount(units, "sats" if token == labels.zkbtc else labels.denomination(token))
+    return format_amount(units, "sats" if token == labels.zkbtc else labels.get_denomination(token))

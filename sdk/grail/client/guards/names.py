@@ -25,7 +25,7 @@ def may_take_name(
 
     A token takes only a token's name, and an app only an app's. `find_kind` tells what a holder is.
     """
-    if (holder := labels.taken(name)) is None:
+    if (holder := labels.find_name_holder(name)) is None:
         return True
     _, token = holder
     return can_pass_names_on(labels) and token != labels.zkbtc and find_kind(token) == kind

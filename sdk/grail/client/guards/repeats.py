@@ -44,7 +44,7 @@ def check_repeat(
     """
     if (missed := limits.find_missed_minimum(gains)) is None:
         return
-    token = labels.denominations.of(missed.token)
+    token = labels.denominations.get_denomination(missed.token)
     txid = vars(receipt).get("txid")  # a simulated call has none
     message = (
         f"already sent{f' as {txid}' if txid else ''}: an earlier call with other limits "

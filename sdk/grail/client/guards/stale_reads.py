@@ -54,7 +54,7 @@ def _find_compiler_bugs(app: AppOnChain) -> Iterator[str]:
 
 def _list_paths(app: AppOnChain, method: str) -> list[ExecutionPath]:
     return [
-        path for path in app.description.method(method).paths if isinstance(path, ExecutionPath)
+        path for path in app.description.get_method(method).paths if isinstance(path, ExecutionPath)
     ]
 
 
@@ -127,7 +127,7 @@ def _iter_call_spans(root: _PathRun) -> Iterator[tuple[_PathRun, int, _PathRun |
         peer = follow_route(run.app, [field_index]).description
         if method == "before":
             yield run, field_index, None, first, end
-        elif method in peer.methods and peer.method(method).is_action:
+        elif method in peer.methods and peer.get_method(method).is_action:
             stack.append((callee := run.get_callee_run(field_index), end))
             yield run, field_index, callee, first, end
 

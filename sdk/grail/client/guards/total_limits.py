@@ -218,7 +218,7 @@ class TotalLimits:
         gets = sum_by_token(units for units, _ in gains)
         if min(gets.values(), default=0) < 0:
             for name in sorted(self.without_unit):
-                token = labels.denominations.of(name)
+                token = labels.denominations.get_denomination(name)
                 check_minimum_scale(self.at_least[name], gets.get(name, 0), token, "at_least")
 
     def find_missed_minimum(self, gains: Sequence[Gain]) -> MissedMinimum | None:
@@ -243,7 +243,7 @@ class TotalLimits:
                 raise loss.make_error()
             return
         step, name, units, minimum = missed
-        token = labels.denominations.of(name)
+        token = labels.denominations.get_denomination(name)
         outcome = format_amount(abs(units), token)
         limit = format_short_amount(abs(minimum), token)
         if step is None:

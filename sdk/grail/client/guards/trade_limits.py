@@ -573,7 +573,7 @@ def _flatten_call_changes(call: Planned | Called, views: CoinViews) -> CoinChang
     states = [coin.charms[app.contract.nft] for coin in spent]
     fields_before = [read_state_fields(classes[state[0]], state) for state in states]
     fields_after = [
-        join_field_pieces(classes[coin.kind].means, map(call.outcome.value, coin.fields))
+        join_field_pieces(classes[coin.kind].means, map(call.outcome.evaluate_terms, coin.fields))
         for coin in call.outcome.way.coins
     ]
     changes = CoinChanges.from_call(call, views)
@@ -713,8 +713,9 @@ def _check_amounts(
             sign = -1 if units < 0 else 1
             verb = f"{'costs' if units < 0 else 'gives'} {receiver}".strip()
             outcome = (
-                f"{verb} {format_amount(sign * units, tokens.of(token))} "
-                f"in place of {format_short_amount(sign * expected_units, tokens.of(token))}"
+                f"{verb} {format_amount(sign * units, tokens.get_denomination(token))} "
+                "in place of "
+                f"{format_short_amount(sign * expected_units, tokens.get_denomination(token))}"
             )
             raise make_stale_error(
                 f"{action} now {outcome}",

@@ -118,7 +118,7 @@ def read_amounts(provider: Provider, values: Sequence[Any]) -> Amounts:
                 f"got {format_input(value)}, expected an amount with its token, or two amounts",
                 hint=f'write {example}, or "max"',
             )
-        side = index if token is None else market.side(token)
+        side = index if token is None else market.get_side(token)
         if typed[side] is not None:
             raise InvalidInput(
                 f"got two amounts of {market.names[side]}",
@@ -135,7 +135,7 @@ def read_amounts(provider: Provider, values: Sequence[Any]) -> Amounts:
         for token, units in zip(market.pair, typed, strict=True)
     ]
     if has_max and not any(caps):
-        raise make_empty_error(market.denomination(typed.index(None)))
+        raise make_empty_error(market.get_denomination(typed.index(None)))
     if not any(caps) or min(cap or 0 for cap in caps) < 0:
         got = " and ".join(format_input(value) for value in values if value is not None)
         raise InvalidInput(f"got {got} to add, expected more than 0", hint=f"write {example}")
@@ -239,7 +239,7 @@ def choose_stake(provider: Provider, position: Any) -> Stake:
         raise InsufficientFunds(
             f"this wallet has no shares of {name}",
             hint="list its positions: wallet.liquidity(pool)",
-            token=provider.labels.show(provider.market.contract.token),
+            token=provider.labels.format_token(provider.market.contract.token),
         )
     if not stakes:
         wanted = "liquidity" if position is None else f"position {format_input(int(position))}"
@@ -261,7 +261,7 @@ def read_part(provider: Provider, stake: Stake, part: Any) -> int:
         if stake.id is not None:
             return stake.size
         if not (shares := provider.count_spendable(token)):
-            raise make_empty_error(provider.labels.denomination(token))
+            raise make_empty_error(provider.labels.get_denomination(token))
         return shares
     hint = PART_HINT
     if is_percentage(part):

@@ -112,7 +112,7 @@ class Limits:
                 )
             token = market.contract.token
             shares = at_least(convert_amount(labels, min_out, token), "shares") or 0
-            return [_Minimum("min_out", min_out, shares, labels.denomination(token))]
+            return [_Minimum("min_out", min_out, shares, labels.get_denomination(token))]
         if not isinstance(min_out, tuple | list) or len(min_out) != 2:
             raise InvalidInput(
                 f"min_out: got {format_input(min_out)}, expected a minimum for each token",

@@ -258,7 +258,7 @@ def _quote_typed_deposit(
     except Unsatisfied:
         for side in (0, 1):
             if caps[side] == 0 and typed[side] is None:  # the pool needs what "max" did not find
-                raise make_empty_error(provider.market.denomination(side)) from None
+                raise make_empty_error(provider.market.get_denomination(side)) from None
         raise
     return quote, deposit, typed
 

@@ -65,8 +65,10 @@ class ClassRunner:
         try:
             tx = self.state.run(self.plain, method.name, arguments)
         except Refusal as rejection:
-            raise rejection.error() from None
-        gets = Counter(dict(zip((tx.own[0], *tx.tokens()), tx.gets(), strict=True)))
+            raise rejection.make_error() from None
+        gets = Counter(
+            dict(zip((tx.own[0], *tx.list_extra_tokens()), tx.compute_net_amounts(), strict=True))
+        )
         new_outputs = len(tx.after) - len(tx.before)
         for owner, token, units in tx.payments(tx.own[0]):
             if owner == self.state.sender:

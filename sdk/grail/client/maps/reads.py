@@ -24,8 +24,12 @@ def _iter_accesses(
 ) -> Iterator[tuple[int, Access, Numbers]]:
     """Yield each access with its position and its key."""
     for index, access in enumerate(outcome.way.accesses):
-        if access.is_executed(maps[access.map], outcome.value):
-            yield index, access, join_row(maps[access.map].keys, map(outcome.value, access.numbers))
+        if access.is_executed(maps[access.map], outcome.evaluate_terms):
+            yield (
+                index,
+                access,
+                join_row(maps[access.map].keys, map(outcome.evaluate_terms, access.numbers)),
+            )
 
 
 def iter_read_leaves(outcome: Outcome, maps: Sequence[MapShape]) -> Iterator[Leaf]:
@@ -80,7 +84,10 @@ def find_relative_writes(
         if access.is_write:
             shape = maps[access.map]
             elements = access.numbers[count_elements(shape.keys) :]
-            differs = (perturbed.value(terms) != outcome.value(terms) for terms in elements)
+            differs = (
+                perturbed.evaluate_terms(terms) != outcome.evaluate_terms(terms)
+                for terms in elements
+            )
             paths = relative_paths.setdefault((shape.name, key), set())
             paths.update(_iter_marked_paths(shape, differs))
     return relative_paths
@@ -92,7 +99,7 @@ def _iter_marked_paths(shape: MapShape, marks: Iterator[bool]) -> Iterator[str]:
     A perturbed value need not be valid, so it cannot be decoded.
     """
     for column in shape.values:
-        for leaf in column.abi.leaves(None, column.name):
+        for leaf in column.abi.iter_leaves(None, column.name):
             count = count_words(leaf.type) if column.abi.children else column.elements
             leaf_marks = list(islice(marks, count))
             if any(leaf_marks):

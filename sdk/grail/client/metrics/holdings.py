@@ -26,7 +26,7 @@ def iter_coin_holdings(
     """Yield the tokens that a coin holds, and its fields if no metric describes it."""
     label = f"{coin.what} {coin.serial}"
     for name, count in coin.holds.items():
-        amount = FormattedAmount(count, units.denominations.of(name))
+        amount = FormattedAmount(count, units.denominations.get_denomination(name))
         yield _make_value(f"holds {name}", amount, units, label)
     for name, value in get_displayed_fields(coin).items() if with_fields else ():
         if name not in ("serial", "owner"):

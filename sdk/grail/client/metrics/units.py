@@ -48,12 +48,14 @@ class TokenUnits:
 
     @cached_property
     def _names(self) -> dict[int, str]:
-        return {token.fe: self._labels.show(token) for token in self._amounts.list_tokens(())}
+        return {
+            token.fe: self._labels.format_token(token) for token in self._amounts.list_tokens(())
+        }
 
     @cached_property
     def denominations(self) -> Denominations:
         """The decimals with which displays show the tokens of this app."""
-        return self._labels.denominations.for_display(self._names.values())
+        return self._labels.denominations.select_for_display(self._names.values())
 
     def get_denomination(self, number: int) -> Denomination:
         """Return a token's name and decimals. An unknown token counts in units."""
@@ -61,14 +63,16 @@ class TokenUnits:
             return SATS_DENOMINATION
         if number not in self._names:
             tokens = (token for token in self._amounts.list_tokens([number]) if token.fe == number)
-            self._names[number] = next(map(self._labels.show, tokens), "")
-        token = self.denominations.of(self._names[number])
+            self._names[number] = next(map(self._labels.format_token, tokens), "")
+        token = self.denominations.get_denomination(self._names[number])
         is_unnamed_share = number == self.own_token and "/" in token.name
         return Denomination("shares", token.decimals) if is_unnamed_share else token
 
     def make_amount_unit(self, token: Denomination) -> MetricUnit:
         """Return the unit for amounts of a token."""
-        is_btc = token.name == "zkBTC" and token.decimals and not self._labels.known(BTC.name)
+        is_btc = (
+            token.name == "zkBTC" and token.decimals and not self._labels.get_known_app(BTC.name)
+        )
         return MetricUnit(BTC.name if is_btc else token.symbol, Fraction(1, token.scale), token)
 
     def find_unit(self, declared: str | Pair, tokens: Mapping[str, int]) -> MetricUnit:

@@ -83,7 +83,7 @@ class DeskOrders:
             ]
             if len(orders) > len(names):
                 names.append(f"and {len(orders) - len(names):,} more")
-            desk = reader.labels.show(reader.app.contract.token)  # its name, or else its id
+            desk = reader.labels.format_token(reader.app.contract.token)  # its name, or else its id
             message = (
                 f"the earlier desk {desk} still has open orders: {'; '.join(names)}. They stay "
                 "listed and can be canceled, but only a keeper of that desk fills them. To keep "

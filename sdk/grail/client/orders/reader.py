@@ -103,13 +103,13 @@ class DeskReader(ABC):
     def write_order(self, token: Token, size: int | str, options: OrderOptions) -> OrderTerms:
         """See `OrderDesk.sell`."""
         market = self.build_market()
-        sold = self.labels.token(token)
+        sold = self.labels.resolve_token(token)
         if sold not in self.pair:
             raise InvalidInput(
-                f"got {self.labels.show(sold)}, expected {' or '.join(market.names)}",
+                f"got {self.labels.format_token(sold)}, expected {' or '.join(market.names)}",
                 hint=f"{self.app.name} trades only these two tokens",
             )
-        side = market.side(sold)
+        side = market.get_side(sold)
         request = OrderRequest.from_arguments(self.labels, self.pair, side, size, options)
         order = OrderTerms(self.app, self.get_direction(side), request, 0, self.height)
         return order if request.is_max else self.complete_order(order, request.amount_in)
@@ -131,9 +131,9 @@ class DeskReader(ABC):
 
     def get_direction(self, side: int) -> Direction:
         """Return the direction of the orders that sell one token of the pair."""
-        names = [self.labels.show(self.pair[index]) for index in (side, 1 - side)]
-        tokens = self.labels.denominations.for_display(names)
-        return Direction(self.pair[side], side, *tokens.of_pair(*names))
+        names = [self.labels.format_token(self.pair[index]) for index in (side, 1 - side)]
+        tokens = self.labels.denominations.select_for_display(names)
+        return Direction(self.pair[side], side, *tokens.get_pair(*names))
 
     def _make_order(
         self,

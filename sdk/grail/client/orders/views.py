@@ -44,7 +44,7 @@ class Direction(NamedTuple):
     def with_btc(self) -> Direction:
         """Count zkBTC in BTC."""
         tokens = Denominations({token.name: token.decimals for token in (self.sold, self.bought)})
-        sold, bought = tokens.with_btc().of_pair(self.sold.name, self.bought.name)
+        sold, bought = tokens.with_btc().get_pair(self.sold.name, self.bought.name)
         return self._replace(sold=sold, bought=bought)
 
     def format_price(self, amount_in: int, amount_out: int, *, is_inverted: bool = False) -> str:

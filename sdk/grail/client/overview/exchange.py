@@ -60,7 +60,7 @@ def summarize_market(
     first, *others = market.tokens
     base, *quotes = units
     prices = [
-        scale_price(market.between(first, other).price, base, quote)
+        scale_price(market.select_pair(first, other).price, base, quote)
         for other, quote in zip(others, quotes, strict=True)
     ]
     lines = (_render_price(price, base, quote) for price, quote in zip(prices, quotes, strict=True))
@@ -69,7 +69,7 @@ def summarize_market(
     curve = None
     try:
         reserves = dict[str, int]()
-        for pair in market.each_pair():
+        for pair in market.list_pair_markets():
             reserves.update(zip(pair.names, pair.provider_reserves, strict=True))
         for unit in units:
             label = f"{abbreviate_id(unit.name)} reserve"

@@ -39,7 +39,7 @@ class Series(NamedTuple):
     is_unlimited: bool = False
 
     @property
-    def variety(self) -> int:
+    def distinct_count(self) -> int:
         """The number of distinct values."""
         return len({self.now, *(number for _, number in self.history)} - {None})
 
@@ -67,10 +67,10 @@ class Series(NamedTuple):
 
 def find_field_units(own_token: str, state: CoinView, units: ViewUnits) -> dict[str, Unit]:
     """Return the units of the app's shares, and of the fields that declare one."""
-    field_units = {"shares": units.of(own_token)}
+    field_units = {"shares": units.get_unit(own_token)}
     for name, value in get_displayed_fields(state).items():
         for path, token in _iter_declared_tokens(name, value):
-            field_units.setdefault(path, units.of(token))
+            field_units.setdefault(path, units.get_unit(token))
     return field_units
 
 
@@ -108,9 +108,9 @@ def list_app_figures(
     holdings = [each for key, each in shown.items() if key.startswith("holds ")]
     fields = [each for key, each in shown.items() if not key.startswith("holds ")]
     # The first figure stands above the chart, which begins with the liveliest number.
-    figures = [each.to_figure() for each in sorted(holdings, key=lambda each: -each.variety)]
+    figures = [each.to_figure() for each in sorted(holdings, key=lambda each: -each.distinct_count)]
     for token, held in sum_holdings(filter(is_escrow, positions)).items():
-        figures.append(units.of(token).to_figure(f"{_label_token(token)} in escrow", held))
+        figures.append(units.get_unit(token).to_figure(f"{_label_token(token)} in escrow", held))
     figures += [each.to_figure() for each in fields]
     return figures[:MAX_FIGURES]
 
@@ -162,7 +162,7 @@ def collect_series(
     for token in dict.fromkeys(token for held in reversed(holdings) for token in held):
         totals = [held[token] for held in holdings]
         series[f"holds {abbreviate_id(token)}"] = build_series(
-            f"{_label_token(token)} held", totals, units.of(token), has_figure=totals[-1] > 0
+            f"{_label_token(token)} held", totals, units.get_unit(token), has_figure=totals[-1] > 0
         )
     for name, label in _label_numeric_fields(state).items():
         key = "units issued" if name == "shares" else name

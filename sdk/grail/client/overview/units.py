@@ -19,7 +19,9 @@ class ViewUnits:
         self, labels: Labels, names: Sequence[str] = (), known: Denominations | None = None
     ) -> None:
         """`known` replaces the decimals that `labels` has now."""
-        self.denominations: Denominations = (known or labels.denominations).for_display(names)
+        self.denominations: Denominations = (known or labels.denominations).select_for_display(
+            names
+        )
         self.names = names
         self._labels = labels
 
@@ -31,14 +33,14 @@ class ViewUnits:
     @property
     def in_btc(self) -> bool:
         """Whether zkBTC counts in BTC."""
-        return bool(self.denominations.of("zkBTC").decimals)
+        return bool(self.denominations.get_denomination("zkBTC").decimals)
 
-    def of(self, name: str) -> Unit:
+    def get_unit(self, name: str) -> Unit:
         """Return the unit of the token with this name, or of plain `sats`."""
-        token = self.denominations.of(name)
-        token_id = str(self._labels.known(name) or name)
+        token = self.denominations.get_denomination(name)
+        token_id = str(self._labels.get_known_app(name) or name)
         if name != "zkBTC":
             suffix = name if token.decimals else ""
             return Unit(name, token.decimals, abbreviate_id(name), suffix, token_id)
-        label = "BTC" if token.decimals and not self._labels.known("BTC") else token.symbol
+        label = "BTC" if token.decimals and not self._labels.get_known_app("BTC") else token.symbol
         return Unit(name, token.decimals, label, token.symbol, token_id)

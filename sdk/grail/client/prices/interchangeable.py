@@ -93,7 +93,9 @@ def _iter_checks(
     """Skip the checks whose oracle or token a caller, a coin or a branch may choose."""
     main_names, *coin_names = (dict(coin.fields).keys() for coin in description.coins)
     for action, calls in runs.items():
-        names = {*main_names, SHARES}.difference(description.method(action).parameters, *coin_names)
+        names = {*main_names, SHARES}.difference(
+            description.get_method(action).parameters, *coin_names
+        )
         for call in calls:
             for parameter, key, token in call.price_checks:
                 label = f"{action}.{parameter}"

@@ -47,7 +47,7 @@ class AppSharer:
 
     def _list_files(self) -> list[str]:
         suffixes = records.SUFFIX, _DECLARATIONS_SUFFIX
-        return [name for name in self._store.names(APPS) if name.endswith(suffixes)]
+        return [name for name in self._store.list_names(APPS) if name.endswith(suffixes)]
 
     def _read_apps(self, names: Sequence[str], height: int) -> TeacherApps:
         files = {name: self._store.read(f"{APPS}/{name}") for name in names}

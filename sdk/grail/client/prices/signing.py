@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from grail.contract.execution.price import SignedPrice, Signer
 
 KEY_PURPOSE = "price oracle"
-"""Stands for a class's name in `Account.message_secret`. No class has a space in its name."""
+"""Stands for a class's name in `Account.derive_message_secret`. No class's name has a space."""
 
 _SIGNED_PRICE_HINT = add_web_wording(
     "use a grail.Oracle, and pass oracle.sign(app, price) to each call",
@@ -40,7 +40,7 @@ def load_oracle_secret(store: Store, chain: Chain, wallet: str) -> bytes:
             f"the oracle's wallet {wallet} is not on this machine",
             hint="use a wallet of this machine, or restore that one: net.restore(name, words)",
         )
-    return account.message_secret(KEY_PURPOSE)
+    return account.derive_message_secret(KEY_PURPOSE)
 
 
 def derive_signer(cache: OracleCache, secret: bytes, app: Description) -> Signer:

@@ -89,7 +89,7 @@ class WrittenPrices:
         labels.decimals = {**labels.decimals, _NEW_TOKEN: decimals}
         name = name or "shares"
         with suppress(InvalidInput):  # the deploy reports an invalid name
-            if taken := labels.taken(name):  # as when a cell runs again
+            if taken := labels.find_name_holder(name):  # as when a cell runs again
                 labels.pass_on(taken[0])
             labels.give(name, _NEW_TOKEN)
         tokens = {**self.nearby_tokens, SHARES: _NEW_TOKEN}
@@ -138,7 +138,7 @@ class WrittenPrices:
         if declared is None or declared.is_signed:
             return None
         with suppress(InvalidInput):
-            tokens = map(self.labels.denomination, self._resolve_pair(declared.pair))
+            tokens = map(self.labels.get_denomination, self._resolve_pair(declared.pair))
             return make_price_scale(self.labels, *tokens)
         return None
 
@@ -175,7 +175,9 @@ class WrittenPrices:
     def _resolve_pair(self, pair: Pair) -> list[App]:
         nearby = self.nearby_tokens
         return [
-            self.labels.token(nearby[name]) if name in nearby else self._require_app_token(name)
+            self.labels.resolve_token(nearby[name])
+            if name in nearby
+            else self._require_app_token(name)
             for name in pair
         ]
 

@@ -41,7 +41,7 @@ def make_help_attributes(method: Method, example: str) -> dict[str, object]:
 def list_state_names(description: Description) -> list[str]:
     """Return the attributes of `app.state`, without reading it."""
     main_utxo = description.main_utxo
-    fields = main_utxo.shown(main_utxo.fields, lambda *_: None)
+    fields = main_utxo.format_fields(main_utxo.fields, lambda *_: None)
     return [*fields, *(shape.name for shape in description.maps), "fields", "holds"]
 
 

@@ -160,7 +160,9 @@ def _render_metrics(app: AppSource) -> tuple[Html, bool]:
 
 def _choose_units(app: AppSource, state: CoinView) -> ViewUnits:
     named_tokens = (str(value) for value in state.fields.values() if isinstance(value, TokenName))
-    return ViewUnits(app.labels, [*named_tokens, *state.holds, app.labels.show(app.contract.token)])
+    return ViewUnits(
+        app.labels, [*named_tokens, *state.holds, app.labels.format_token(app.contract.token)]
+    )
 
 
 def _measure_exchange(app: AppSource, units: ViewUnits) -> ExchangeSummary | None:
@@ -168,7 +170,7 @@ def _measure_exchange(app: AppSource, units: ViewUnits) -> ExchangeSummary | Non
         return None
     with charge_runs_to(Allowance(app.max_work)):
         market = app.build_market()
-        traded_units = tuple(map(units.of, market.tokens.values()))
+        traded_units = tuple(map(units.get_unit, market.tokens.values()))
         return summarize_market(market, traded_units, with_curve=False)
 
 
@@ -224,7 +226,7 @@ def _render_overview(app: AppSource, state: CoinView, units: ViewUnits) -> Html:
     calls = app.list_recent_calls()
     holdings = [Counter(call.state.holds) for call in calls]
     holdings.append(sum_app_holdings(state, positions))
-    field_units = find_field_units(app.labels.show(app.contract.token), state, units)
+    field_units = find_field_units(app.labels.format_token(app.contract.token), state, units)
     series = collect_series(calls, state, holdings, units, field_units)
 
     chartable = {}
@@ -236,7 +238,7 @@ def _render_overview(app: AppSource, state: CoinView, units: ViewUnits) -> Html:
             series[key] = each._replace(label=f"{each.label} in the main UTXO")
         elif is_holding and len(app.description.coins) > 1:
             series[key] = each._replace(history=[])  # past calls lack the guarded coins
-        if series[key].variety > 1:
+        if series[key].distinct_count > 1:
             is_path = not is_holding and key != "units issued"
             chartable[key if is_path else each.label] = series[key]
 
@@ -255,7 +257,9 @@ def _render_series_chart(app: AppSource, series: dict[str, Series], lead_label: 
     """Chart the first key figure if it has changed, or else the number that has changed most."""
     if not series:
         return Html("")
-    name = max(series, key=lambda name: (series[name].label == lead_label, series[name].variety))
+    name = max(
+        series, key=lambda name: (series[name].label == lead_label, series[name].distinct_count)
+    )
     points, now = series[name].to_points()
     return _render_chart(app, name, points, now, show_name=series[name].label != lead_label)
 
@@ -297,7 +301,7 @@ def _render_state(app: AppSource, state: CoinView, units: ViewUnits) -> Html:
         else:
             previews.append(f"{name}={abbreviate_id(text)}")
         rows.append((tag("code", name), text))
-    amounts = (units.of(token).render_quantity(held) for token, held in state.holds.items())
+    amounts = (units.get_unit(token).render_quantity(held) for token, held in state.holds.items())
     holder = "Main UTXO holds" if len(app.description.coins) > 1 else "Holds"
     rows.append((holder, join(*amounts, separator=", ") or "nothing"))
     if note := format_units_note(state):

@@ -244,11 +244,11 @@ class History(Table, Sequence[AppEvent]):
         for action in self if isinstance(self, list) else self[-1:]:
             tokens = tokens | get_denominations(action.state.holds) | get_denominations(action.gets)
         names = (column.partition(" ")[2] for column in table.columns)
-        tokens = tokens.with_btc() if in_btc else tokens.for_display(names)
+        tokens = tokens.with_btc() if in_btc else tokens.select_for_display(names)
         for column in table.columns:
             verb, _, name = column.partition(" ")
             if verb in ("holds", "paid", "got") and name in tokens.decimals:
-                table[column] = table[column].astype(float) / tokens.of(name).scale
+                table[column] = table[column].astype(float) / tokens.get_denomination(name).scale
         return table
 
     def _render_card(self) -> Iterable[Html]:
@@ -409,7 +409,7 @@ class Bookmark(NamedTuple):
         """Whether no action so far was undone. Each spends the previous one's main UTXO."""
         if self.block is not None:
             height, block = self.block
-            if height > ledger.height or ledger.block(height)[0] != block:
+            if height > ledger.height or ledger.get_block(height)[0] != block:
                 return False
         return self.action is None or ledger.is_live(self.action)
 

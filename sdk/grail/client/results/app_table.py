@@ -27,7 +27,7 @@ def make_app_table(
     """Return the result of `net.apps()`. Apps with a name come first."""
     apps = []
     for contract, action_names in actions.items():
-        label = labels.show(contract.token)
+        label = labels.format_token(contract.token)
         name = None if label == str(contract.token) else label
         apps.append(ListedApp(contract, name, action_names))
     apps.sort(key=lambda app: (app.name is None, app.name, bytes(app.contract)))

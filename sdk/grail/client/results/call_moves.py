@@ -17,20 +17,20 @@ def iter_call_moves(planned: Planned) -> Iterator[Move]:
     for index, call in enumerate(calls):
         outcome = call.outcome
         main_output = outcome.way.main_utxo_after
-        fields = [outcome.value(terms) for terms in main_output.fields]
-        for token, units in call.app.units(outcome, main_output.units, fields).items():
+        fields = [outcome.evaluate_terms(terms) for terms in main_output.fields]
+        for token, units in call.app.evaluate_units(outcome, main_output.units, fields).items():
             before = call.app.pool.units(token) if call.app.pool else 0
             yield token, f"app {index}", units - before
         # `planned.sats` includes the sats that only carry a new or a closed coin.
         spent_coins = filter(None, (call.app.pool, *call.asked.coins))
         sats_before = sum(coin.sats - CARRIER for coin in spent_coins)
-        sats_after = sum(outcome.value(coin.sats) - CARRIER for coin in outcome.way.coins)
+        sats_after = sum(outcome.evaluate_terms(coin.sats) - CARRIER for coin in outcome.way.coins)
         yield None, f"app {index}", sats_after - sats_before
         for payment in outcome.way.payments:
-            amounts = call.app.units(outcome, payment.units, fields)
+            amounts = call.app.evaluate_units(outcome, payment.units, fields)
             yield from ((token, "payees", units) for token, units in amounts.items())
             if not amounts:
-                yield None, "payees", outcome.value(payment.sats)
+                yield None, "payees", outcome.evaluate_terms(payment.sats)
 
 
 def is_deposit(planned: Planned) -> bool:

@@ -44,7 +44,7 @@ class CoinChanges:
     def from_call(cls, call: Planned | Called, views: CoinViews) -> CoinChanges:
         """Return the changes of a call that is planned on a chain."""
         spent = () if call.app.pool is None else (call.app.pool, *call.asked.coins)
-        return cls([*map(views.of, spent)], views.after(call.outcome))
+        return cls([*map(views.decode_coin, spent)], views.after(call.outcome))
 
     @property
     def gains(self) -> Gets:

@@ -49,7 +49,7 @@ def render_history(rows: Sequence[HistoryRow], omitted: int, units_note: str) ->
         "Paid": [_render_payments(row.gets, -1, tokens) for row in rows],
         "Received": [_render_payments(row.gets, 1, tokens) for row in rows],
     }
-    for token in (tokens.of(token.name) for token in held_tokens):
+    for token in (tokens.get_denomination(token.name) for token in held_tokens):
         name = abbreviate_id(token.name if token.decimals else token.symbol)
         # Two ids can have the same abbreviation.
         name = token.name if f"{name} held" in columns else name
@@ -90,14 +90,14 @@ def _collect_denominations(rows: Sequence[HistoryRow], held: list[Denomination])
     tokens = Denominations({token.name: token.decimals for token in held if token.decimals})
     for row in rows:
         tokens |= get_denominations(row.gets).select(row.gets)
-    return tokens.for_display(tokens.decimals)
+    return tokens.select_for_display(tokens.decimals)
 
 
 def _render_payments(gets: Gets, sign: int, tokens: Denominations) -> NumberHtml:
     lines = []
     for name, units in gets.items():
         if units * sign > 0:
-            token = tokens.of(name)
+            token = tokens.get_denomination(name)
             is_btc = name == "zkBTC" and token.decimals and BTC.name not in gets
             unit = BTC.name if is_btc else abbreviate_id(token.symbol)
             lines.append(tag("div", card.quantity(token.format_number(abs(units)), unit)))

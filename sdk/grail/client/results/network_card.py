@@ -39,7 +39,7 @@ def render_apps(names: Sequence[str], read_docstring: Callable[[str], str]) -> H
 
 def render_tokens(labels: Labels, tokens: Sequence[App]) -> Html:
     """Render the section that lists tokens. zkBTC comes first, and unnamed ones last."""
-    by_name = {labels.show(token): token for token in tokens}
+    by_name = {labels.format_token(token): token for token in tokens}
 
     def describe_token(name: str) -> tuple[str, str]:
         decimals = labels.decimals.get(by_name[name], 0)
@@ -67,7 +67,7 @@ def render_wallets(
     rows = []
     for name, held in balances.items():
         cells = [
-            units.of(token).render_quantity(held[token]) if token in held else None
+            units.get_unit(token).render_quantity(held[token]) if token in held else None
             for token in columns
         ]
         rows.append([tag("b", name), *cells])

@@ -118,7 +118,7 @@ class LiquidityStep:
         )
 
     def _mark_amount(self, units: int, formula: Formula, *, is_cap: bool) -> StepAmount:
-        tokens = set(map(self._labels.known, list_tokens(formula)))
+        tokens = set(map(self._labels.get_known_app, list_tokens(formula)))
         return StepAmount(int(units), tokens.pop() if len(tokens) == 1 else None, is_cap)
 
     # ---- the first quote
@@ -200,7 +200,7 @@ class LiquidityStep:
             caps = list(terms.caps)
             for (index, _), units in zip(self._iter_links(), linked_amounts, strict=True):
                 token = self._request.amounts[index].token
-                caps[index if token is None else provider.market.side(token)] = max(units, 0)
+                caps[index if token is None else provider.market.get_side(token)] = max(units, 0)
             terms = structs.replace(terms, caps=tuple(caps))
         request = None if self._shown else self._request
         return run_now(requote(provider, terms, self._limits, request))

@@ -82,11 +82,12 @@ class SwapSteps:
                 hint="pass wallet.balance(token), or the amount_out of an earlier step",
             )
         source = get_formula(amount, block)
-        token = labels.known(source.token) if isinstance(source, Source) else None
+        token = labels.get_known_app(source.token) if isinstance(source, Source) else None
         if token is not None and token != order.give:
             raise InvalidInput(
-                f"got an earlier step's amount of {labels.show(token)}, expected an amount of "
-                f"{labels.show(order.give)}, which this swap pays",
+                f"got an earlier step's amount of {labels.format_token(token)}, "
+                "expected an amount of "
+                f"{labels.format_token(order.give)}, which this swap pays",
                 hint="pass the token that the earlier step gives",
             )
 
@@ -97,7 +98,9 @@ class SwapSteps:
         order = self._order
         check_path_fits_one_swap(markets)
         hops = build_hops(markets, order.give, order.gets)
-        self._names = [self._labels.show(token) for token in (order.give, *(h.take for h in hops))]
+        self._names = [
+            self._labels.format_token(token) for token in (order.give, *(h.take for h in hops))
+        ]
         units = order.size
         if order.buying:
             try:

@@ -225,7 +225,7 @@ class Layout:
         """Every token that a guarded coin may hold. The app's own token comes first."""
         return (OWN, *self.tokens)
 
-    def number(self, held: type[Held]) -> int:
+    def get_kind_number(self, held: type[Held]) -> int:
         """Return the number of a class's kind. Raises `InvalidInput` for a class of another app."""
         if held not in self.classes:
             raise_misuse(

@@ -82,7 +82,7 @@ class DeployedChain(AuditChain):
         if not self.layout.any_token:
             return coin
         holdings = dict(zip(self._fixed_tokens, coin.holds, strict=False))
-        holdings |= self.plain.amounts.others(coin)
+        holdings |= self.plain.amounts.get_other_balances(coin)
         return coin._replace(holds=self.order_amounts(holdings | {0: coin.holds[-1]}))
 
     def get_visible_state(self, state: AuditState) -> AuditState:

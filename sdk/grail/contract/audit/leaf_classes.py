@@ -14,7 +14,7 @@ def get_leaf_classes(class_: Any, path: str = "") -> Mapping[str, Any]:
     """Return the traced class of each leaf of a type, by the leaf's path."""
     if not issubclass(class_, Packed):
         return {path: class_}
-    paths = (leaf.path for leaf in class_.ABI.leaves(None, path))
+    paths = (leaf.path for leaf in class_.ABI.iter_leaves(None, path))
     return dict(zip(paths, list_leaf_classes(class_), strict=True))
 
 
@@ -37,5 +37,5 @@ def flatten_row(classes: Iterable[Any], row: Iterable[int]) -> Iterator[tuple[An
 
 @lru_cache(maxsize=1024)  # most steps leave most records unchanged
 def _unpack_leaves(class_: Any, stored: int) -> tuple[tuple[Any, int], ...]:
-    numbers = (leaf.number or 0 for leaf in class_.ABI.leaves(stored))
+    numbers = (leaf.number or 0 for leaf in class_.ABI.iter_leaves(stored))
     return tuple(zip(get_leaf_classes(class_).values(), numbers, strict=True))

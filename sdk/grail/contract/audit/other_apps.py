@@ -183,7 +183,7 @@ class ChainOfApps(AuditChain):
                 others[own_field] = third
         for (callee, name), own_field in self.third_apps.items():
             chain, callee_state = others[callee]
-            callee_state = callee_state.at(callee_state.height)
+            callee_state = callee_state.copy_at_height(callee_state.height)
             callee_state.others = {**callee_state.others, name: others[own_field]}
             others[callee] = OtherState(chain, callee_state)
         state.others = others
@@ -212,7 +212,7 @@ class ChainOfApps(AuditChain):
         assert state is not None
         chain, other = state.other(field)
         result = chain.execute(replace(step, action=action), other)
-        after = state.at(state.height)
+        after = state.copy_at_height(state.height)
         after.others = {**state.others, field: OtherState(chain, result.state)}
         if result.sent and self.owner is APP:
             after = self._deliver_payments(after, result.sent)
@@ -251,7 +251,7 @@ class ChainOfApps(AuditChain):
         self, state: AuditState, sent: Sequence[tuple[int, int, int]]
     ) -> AuditState:
         """Return a state in which the payments to this app and to the other apps wait."""
-        state = state.at(state.height)
+        state = state.copy_at_height(state.height)
         for to, token, units in sent:
             if to == self.owner and units:
                 state.waiting = add_pending_payment(state.waiting, token, units)

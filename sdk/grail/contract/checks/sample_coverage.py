@@ -156,15 +156,15 @@ class SampleCoverage:
             if run.failed_constraint is not None and claim.first > run.failed_constraint:
                 break
             if claim.message == BRANCH_MESSAGE:
-                holds, fails = (outcome.value(terms) for _, _, terms in claim.sides)
+                holds, fails = (outcome.evaluate_terms(terms) for _, _, terms in claim.sides)
                 if not holds and not fails:
                     continue
-            elif not outcome.value(guard):
+            elif not outcome.evaluate_terms(guard):
                 continue
             else:
                 fails = (
                     run.failed_constraint is not None
-                    and path.claim_at(run.failed_constraint) is claim
+                    and path.find_claim(run.failed_constraint) is claim
                 )
             goals.append(sides[fails])
             if self.has_merged_branches or not sides[not fails] & self.reached:
@@ -211,5 +211,5 @@ def _evaluate_comparison_sides(claim: Claim, outcome: Outcome) -> ComparisonHint
         difference = sides[0]
         subtracted_terms = tuple((wire, -factor) for wire, factor in difference[1:])
         sides = [difference[:1], subtracted_terms]
-    left, right = (location.center_field_element(outcome.value(terms)) for terms in sides)
+    left, right = (location.center_field_element(outcome.evaluate_terms(terms)) for terms in sides)
     return left, right

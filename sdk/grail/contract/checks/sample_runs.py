@@ -156,7 +156,7 @@ def run_on_circuits(app: SampledApp, method: Method, sample: Sample) -> CircuitR
         if failed_constraint is None or failed_constraint >= path.own:
             return CircuitRun(inputs.summarize_outcome(outcome), outcome)
         if failed_constraint not in path.branch_constraints:
-            message = path.claim_at(failed_constraint).message
+            message = path.find_claim(failed_constraint).message
             return CircuitRun({REJECTED: True}, outcome, failed_constraint, message)
         # A branch condition failed, not a rule: the sample takes the other side of that branch.
         index = path.branch_constraints.index(failed_constraint)
@@ -223,7 +223,7 @@ class _CircuitInputs:
         app = self._app
         hint = app.plain.methods[self._method.name].types.get(name)
         if isinstance(hint, ListType):
-            self.private |= hint.inputs(name, value)
+            self.private |= hint.build_private_inputs(name, value)
         elif isinstance(value, int):
             self.private[name] = value
         elif isinstance(value, dict):
@@ -291,7 +291,7 @@ class _CircuitInputs:
         """Return a coin's fields and balances. `position` is its side, kind and index."""
         app = self._apps[route]
         *units, sats = coin.holds
-        balances = app.plain.amounts.others(coin)
+        balances = app.plain.amounts.get_other_balances(coin)
         facts: dict[FactKey, int] = {}
         stored_values = split_field_values(app.description.coins[coin.kind].means, coin.fields)
         for index, number in enumerate(stored_values):
@@ -368,7 +368,7 @@ class _CircuitInputs:
         _, _, reply = self._mock_resolver.calls[call_index]
         inputs = {"sats": reply.gets.get(None, 0)}
         for index, token in enumerate(request.tokens):
-            inputs[f"units{index}"] = reply.gets.get(outcome.value(token), 0)
+            inputs[f"units{index}"] = reply.gets.get(outcome.evaluate_terms(token), 0)
         for index, number in enumerate(reply.results):
             inputs[f"result{index}"] = number
         return inputs
@@ -406,7 +406,7 @@ def _summarize_circuit_calls(app: SampledApp, outcome: Outcome) -> SampleResult:
             result[f"the new {class_name}"] = _evaluate_arguments(outcome, request)
     interface_calls = []
     for call in _list_interface_calls(outcome.way):
-        callee = outcome.value(call.app)
+        callee = outcome.evaluate_terms(call.app)
         arguments = _evaluate_arguments(outcome, call)
         interface_calls.append((callee, *arguments.values()))
     result["the calls through interfaces"] = interface_calls
@@ -426,7 +426,7 @@ def _list_interface_calls(path: ExecutionPath) -> list[Invoke]:
 
 
 def _evaluate_arguments(outcome: Outcome, use: Use | Request) -> dict[str, int]:
-    return _join_limbs((name, outcome.value(terms)) for name, terms in use.arguments)
+    return _join_limbs((name, outcome.evaluate_terms(terms)) for name, terms in use.arguments)
 
 
 def _join_limbs(inputs: Iterable[tuple[str, int]]) -> dict[str, int]:
@@ -453,7 +453,7 @@ def _summarize_python_calls(app: SampledApp, sample: Sample, tx: PlainCall) -> S
         inputs: dict[str, int] = {}
         for (name, hint), value in zip(plain.methods[action].types.items(), arguments, strict=True):
             if isinstance(hint, ListType):
-                inputs |= _join_limbs(hint.inputs(name, value).items())
+                inputs |= _join_limbs(hint.build_private_inputs(name, value).items())
             elif isinstance(value, Mapping):
                 inputs |= {f"{name}.{part}": number for part, number in value.items()}
             elif isinstance(value, int):

@@ -444,7 +444,7 @@ def assemble_app(
     app: type[ZkApp], circuits: Mapping[str, CompiledCircuit], seed: bytes = DEVNET_SETUP
 ) -> CompiledApp:
     """Build a `CompiledApp` and its bundle from circuits. Raises as `compile_app` does."""
-    kinds = {number: kind.described() for number, kind in app.kinds().items()}
+    kinds = {number: kind.to_bundle_kind() for number, kind in app.kinds().items()}
     actions = {spec.number: replace(spec, vk=circuits[spec.name].vk) for spec in app.actions()}
     bundle = Bundle(kinds, actions, make_seed_setup(seed), app.backed, children=app._children)  # noqa: SLF001
     return CompiledApp(app.__name__, Bundle.parse(bundle.serialize()), circuits)

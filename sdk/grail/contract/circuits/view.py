@@ -147,13 +147,13 @@ class Transaction:
         The range check of the integer is added only when a computation needs it.
         """
         if fact not in self._amounts:
-            self._amounts[fact] = UInt.awaiting(self.fact(fact), bits)
+            self._amounts[fact] = UInt.from_unchecked_field(self.fact(fact), bits)
         return self._amounts[fact]
 
     def typed_bool(self, field: Field) -> Bool:
         """Return a fact as a boolean. The constraint that it is 0 or 1 is added only once."""
         if field.name not in self._bools:
-            with self.circuit.typing():
+            with self.circuit.mark_type_checks():
                 self._bools[field.name] = Bool.checked(field)
         return self._bools[field.name]
 
@@ -220,14 +220,14 @@ class Transaction:
             if not facts:
                 raise InvalidInput(f"action {self._spec.name} has no payment {i}")
             script, *amounts = self._get_elements(facts[0])
-            sats, *units = (UInt.awaiting(amount, AMOUNT_BITS) for amount in amounts)
+            sats, *units = (UInt.from_unchecked_field(amount, AMOUNT_BITS) for amount in amounts)
             self._payments[i] = Payment(script, sats, tuple(units))
         return self._payments[i]
 
     @cached_property
     def row_count(self) -> UInt:
         """Number of rows that are present."""
-        return UInt.awaiting(self._get_elements(self._get_rows_fact())[0], 8)
+        return UInt.from_unchecked_field(self._get_elements(self._get_rows_fact())[0], 8)
 
     @cached_property
     def rows(self) -> tuple[Row, ...]:
@@ -246,7 +246,9 @@ class Transaction:
 
     def _read_row(self, elements: Sequence[Field]) -> Row:
         present, *numbers = elements
-        sats_in, sats_paid, *rest = (UInt.awaiting(number, AMOUNT_BITS) for number in numbers)
+        sats_in, sats_paid, *rest = (
+            UInt.from_unchecked_field(number, AMOUNT_BITS) for number in numbers
+        )
         unit_count = len(rest) - self._spec.terms
         return Row(
             self.typed_bool(present),
@@ -262,7 +264,7 @@ class Transaction:
     def private_uint(self, name: str, bits: int = 64, *, secret: bool = False) -> UInt:
         """Add a private input: a number below 2^bits that the prover chooses."""
         field = self.private_field(name, secret=secret)
-        with self.circuit.typing():
+        with self.circuit.mark_type_checks():
             return UInt.checked(field, bits)
 
     def private_bool(self, name: str, *, secret: bool = False) -> Bool:

@@ -124,7 +124,7 @@ def action[Method: Callable[[Any, Transaction], None]](
             line=code.co_firstlineno,
         )
         refs = {*fact_list.named(facts), *tokens}
-        kinds = {kind.number: kind.described() for kind, _ in (*input_ports, *output_ports)}
+        kinds = {kind.number: kind.to_bundle_kind() for kind, _ in (*input_ports, *output_ports)}
         facts |= fact_list.automatic(spec, kinds, refs)
         sorted_facts = sorted(facts, key=lambda fact: codec.encode(fact.to_cbor()))
         spec = replace(spec, facts=tuple(sorted_facts))
@@ -256,7 +256,7 @@ def trace(app: type[ZkApp], spec: ActionSpec) -> TracedAction:
     spec.method(app(), tx)
     _check_all_constrained(tx, circuit, spec)
     _warn_of_mutable_token_fields(tx, circuit, spec)
-    with circuit.statement("the facts are not the ones that the public input commits to"):
+    with circuit.open_statement("the facts are not the ones that the public input commits to"):
         circuit.bind(chain, fact_chain(tx.elements))
     labels = tuple(label for fact in spec.facts for label in fact_labels(spec, fact))
     free = tuple(tx.free_facts.items())

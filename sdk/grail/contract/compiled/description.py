@@ -175,7 +175,7 @@ class Method:
             outcome, failed = path.run(facts, private, trees, others)
             if failed is None or failed >= path.own:
                 return outcome
-            claim = path.claim_at(failed)
+            claim = path.find_claim(failed)
             wires = outcome.wires
             if failed not in path.branch_constraints:
                 unit = get_shares_unit if claim.message == TOO_MANY_SHARES else get_unit
@@ -256,7 +256,9 @@ class CoinClass:
         """For each field, the list whose item it is, such as `votes` for `votes_0`; or else ""."""
         return parsing.parse_field_list_names(self.means)
 
-    def shown(self, values: Iterable[Any], show: Callable[[Scalar, Any], Any]) -> dict[str, Any]:
+    def format_fields(
+        self, values: Iterable[Any], show: Callable[[Scalar, Any], Any]
+    ) -> dict[str, Any]:
         """Apply `show` to a coin's fields, and return them by name, with list items joined."""
         decoded: dict[str, Any] = {}
         for (name, _), type_, list_name, value in zip(
@@ -373,7 +375,7 @@ class Description(Immutable):
         )
         return {path.links.offers: method for method, path in paths if path.links.offers}
 
-    def method(self, name: str) -> Method:
+    def get_method(self, name: str) -> Method:
         """Return the method with this name. Raises `InvalidInput` if there is none."""
         if name not in self.methods:
             actions = [method.name for method in self.methods.values() if method.is_action]

@@ -312,7 +312,7 @@ class ExecutionPath:
         """The circuit, parsed once for all calls."""
         return self.raw.loaded
 
-    def claim_at(self, constraint: int) -> Claim:
+    def find_claim(self, constraint: int) -> Claim:
         """Return the rule to which a constraint belongs."""
         return next(claim for claim in reversed(self.claims) if claim.first <= constraint)
 
@@ -325,7 +325,7 @@ class ExecutionPath:
         """
         for first, end in self.links.spans:
             if first < constraint < end:
-                call = self.claim_at(first)
+                call = self.find_claim(first)
                 call_site = (
                     f"at {format_location(call.file, call.line)}"
                     if call.file
@@ -361,7 +361,7 @@ class Outcome:
     facts: Mapping[FactKey, int] = field(default_factory=dict, repr=False)
     call: Any = field(default=None, repr=False, compare=False, kw_only=True)
 
-    def value(self, terms: Terms) -> int:
+    def evaluate_terms(self, terms: Terms) -> int:
         """Evaluate a linear combination of the wires."""
         if len(terms) < 8:
             return evaluate_terms(terms, self.wires)
@@ -372,13 +372,15 @@ class Outcome:
     @property
     def result(self) -> int:
         """The method's return value, packed into one integer for `answer_type` to decode."""
-        return pack_results(map(self.value, self.way.results))
+        return pack_results(map(self.evaluate_terms, self.way.results))
 
     def evaluate_chosen_amounts(self, units: Units) -> dict[int, int]:
         """Return the amounts of chosen tokens by the tokens' hashes, without amounts of 0."""
         pairs = ((ref.terms, terms) for ref, terms in units if isinstance(ref, TokenOf))
         return {
-            self.value(token): amount for token, terms in pairs if (amount := self.value(terms))
+            self.evaluate_terms(token): amount
+            for token, terms in pairs
+            if (amount := self.evaluate_terms(terms))
         }
 
     def explain_unholdable_token(self, own_token: int) -> str:
@@ -403,4 +405,4 @@ class Outcome:
     @cached_property
     def minted(self) -> int:
         """Units of the app's own token that the call creates, minus the units that it burns."""
-        return self.value(self.way.minted) - self.value(self.way.burned)
+        return self.evaluate_terms(self.way.minted) - self.evaluate_terms(self.way.burned)

@@ -65,7 +65,7 @@ def classify_outcome(app: Description, method: Method, outcome: Outcome) -> Call
     accesses = [
         access
         for access in outcome.way.accesses
-        if access.is_executed(app.maps[access.map], outcome.value)
+        if access.is_executed(app.maps[access.map], outcome.evaluate_terms)
     ]
     write_count = sum(access.is_write for access in accesses)
     return classify_call(

@@ -92,7 +92,7 @@ def list_owner_slots(app: Description) -> Iterator[OwnerSlot]:
 def _find_owners(name: str, type_: Scalar) -> Iterator[tuple[str, int]]:
     """Yield the name of each owner in a value, and the number of words below it."""
     word = 0
-    for leaf in reversed(list(type_.leaves(None, name))):
+    for leaf in reversed(list(type_.iter_leaves(None, name))):
         if leaf.type is OWNER:
             yield leaf.path, word
         word += count_words(leaf.type)

@@ -23,7 +23,7 @@ def constrain_division(a: UInt, b: UInt, bound: int, bits: int) -> tuple[UInt, U
     circuit = find_circuit(a.field, b.field)
     if circuit is None:
         return _divide_constants(a.field.value, b.field.value, bits)
-    with circuit.statement(DIVISION, dividend=a.field, divisor=b.field):
+    with circuit.open_statement(DIVISION, dividend=a.field, divisor=b.field):
         quotient = circuit.hint(Op.IDIV, a.field, b.field, name=name_of(a.field, "//", b.field))
         remainder = circuit.hint(Op.IMOD, a.field, b.field)
         UInt.checked(quotient, bits)

@@ -248,7 +248,7 @@ def _compute_line_costs(
     bounds = pairwise([*(claim.first for claim in claims), path.own])
     for claim, (first, end) in zip(claims, bounds, strict=True):
         spans = [start for start, stop in path.links.spans if start <= first < stop]
-        charged_claim = path.claim_at(min(spans)) if spans else claim
+        charged_claim = path.find_claim(min(spans)) if spans else claim
         if charged_claim.file in files:
             counts[charged_claim.file, charged_claim.line] += end - first
         if spans and first == min(spans):

@@ -48,7 +48,7 @@ def iter_used_apps(call: TracedCall, *, include_children: bool = True) -> Iterat
 def _describe_callee(field: str, description: Description, run: TracedCall, method: str) -> UsedApp:
     [path] = [
         candidate
-        for candidate in description.method(method).paths
+        for candidate in description.get_method(method).paths
         if candidate.answers == tuple(run.decisions)
     ]
     assert isinstance(path, ExecutionPath)
@@ -77,7 +77,7 @@ def find_callee_rejections(app: Any, outcomes: Iterable[CallOutcome]) -> Iterato
             continue
         [path] = [
             candidate
-            for candidate in description.method(name).paths
+            for candidate in description.get_method(name).paths
             if candidate.answers == answers
         ]
         if isinstance(path, FailingPath):  # such as an `assert`: only its line says whose it is
@@ -87,8 +87,8 @@ def find_callee_rejections(app: Any, outcomes: Iterable[CallOutcome]) -> Iterato
         elif constraint is not None:
             spans = [first for first, end in path.links.spans if first < constraint < end]
             if spans:
-                claim = path.claim_at(constraint)
-                method = path.claim_at(max(spans)).message
+                claim = path.find_claim(constraint)
+                method = path.find_claim(max(spans)).message
                 rule = claim.file, claim.line, claim.message
                 yield from list(_find_rule_rejections(app, method.partition(".")[2], rule))[:1]
 

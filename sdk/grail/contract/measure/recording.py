@@ -79,7 +79,7 @@ def record_accepted_call(description: Description, method: Method, outcome: Outc
     for active_recording in _active_recordings:
         path = outcome.way
         guards = (side[2] for c in path.claims if c.message == BRANCH_MESSAGE for side in c.sides)
-        sides = [~number for number, guard in enumerate(guards) if outcome.value(guard)]
+        sides = [~number for number, guard in enumerate(guards) if outcome.evaluate_terms(guard)]
         call_key = fingerprint_app(description), method.name, path.answers
         active_recording.endings += [(*call_key, marker) for marker in (None, *sides)]
 

@@ -151,7 +151,7 @@ def describe_sketch(traced: TracedApp) -> Description:
     # An action that is not traced may trade the app's own token, which allows reads.
     may_trade = collect_app_code(app).uses(*_SUPPLY_METHODS)
     bundle = Bundle(
-        {kind.number: kind.described() for kind in layout.kinds},
+        {kind.number: kind.to_bundle_kind() for kind in layout.kinds},
         actions,
         make_seed_setup(),
         about=hashlib.sha256(str(id(app)).encode()).digest(),  # it only tells classes apart

@@ -293,7 +293,7 @@ async def list_apps(call: ApiCall) -> list[Listed]:
             [*pools.get(contract, ())],
             session.labels.decimals.get(contract.token, 0),
         )
-        for contract in session.ledger.contracts()
+        for contract in session.ledger.list_contracts()
     )
     return sorted(listings, key=lambda listing: (listing.name == listing.id, listing.name))
 
@@ -362,7 +362,7 @@ def _look_up_entry(
         if key in view:
             numbers = view._encode_key(key)  # noqa: SLF001 -- private so that a view has only a mapping's names
             value = view[key] if isinstance(view, MapView) else True
-            yield shown_key(shape, numbers, app.views(app.now()).part), value
+            yield shown_key(shape, numbers, app.make_decoder(app.get_chain_state()).part), value
 
 
 async def get_events(call: ApiCall, query: NewestEvents) -> list[Emitted]:
@@ -404,12 +404,12 @@ async def ask(call: ApiCall, body: Question) -> Answer:
         hint = f"available: {', '.join(view_names) or 'none'}"
         raise NotFound(f"{app.name} has no view method {name[:80]!r}", hint=hint)
     wallet = None if body.wallet is None else open_local_wallet(call.session, body.wallet)
-    method = app.description.method(name)
+    method = app.description.get_method(name)
     arguments = parse_json_arguments(app, method, body.arguments, wallet)
     notes = check_typed_arguments(app, method, arguments)
     if body.require_units:
         reject_bare_numbers(notes)
     with explain_rejections(app):
         answer = await app.ask(name, (), arguments)
-    displayed = app.views(app.now()).formatter.format_result(name, answer)
+    displayed = app.make_decoder(app.get_chain_state()).formatter.format_result(name, answer)
     return Answer(to_json_value(answer), formatting.format_app_value(displayed))

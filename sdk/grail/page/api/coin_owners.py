@@ -82,7 +82,7 @@ async def list_offered_coins(
         if isinstance(type_, ForeignCoinType)
     }
     names = [name for name, _ in app.description.main_utxo.fields]
-    for index, peer in app.now().peers.items():
+    for index, peer in app.get_chain_state().peers.items():
         if names[index] in app_fields:
             other = await find_app(app.session, peer.contract)
             for view in await other.positions():
@@ -96,7 +96,7 @@ async def describe_third_party_coins(
 ) -> list[str]:
     """Return a sentence for each coin among the arguments that is not the sender's alone."""
     chosen = set[tuple[str, str]]()
-    for name, type_ in app.description.method(action).types.items():
+    for name, type_ in app.description.get_method(action).types.items():
         if isinstance(type_, CoinReferenceType):
             value = arguments.get(name)
             ids = value if isinstance(value, list) else [value]

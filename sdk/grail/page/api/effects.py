@@ -34,7 +34,7 @@ async def read_action_effects(
         return None
     try:
         app = await find_app(session, contract)
-        views = app.views(app.now())
+        views = app.make_decoder(app.get_chain_state())
     except GrailError:  # it has no description
         return None
     coins = read_coin_changes(views, contract, stage)

@@ -40,7 +40,7 @@ class FailureLog:
 
     def _replace_entry(self, key: str, text: ErrorText | None) -> None:
         call_id = self._make_call_id(key)
-        with suppress(GrailError), self._store.locked():
+        with suppress(GrailError), self._store.hold_lock():
             failures = self._read_all()
             failures.pop(call_id, None)
             if text is not None:

@@ -145,11 +145,11 @@ def _read_amounts(app: AsyncDeployedApp, wish: DepositWish) -> tuple[Any, Any]:
     labels = app.labels
     texts = []
     for name, value in wish.amounts.items():
-        token = labels.token(name)
+        token = labels.resolve_token(name)
         units = parse_amount_field(
-            labels, labels.show(token), value, [token], require_units=wish.require_units
+            labels, labels.format_token(token), value, [token], require_units=wish.require_units
         )
-        texts.append(format_amount(units, labels.denomination(token)))
+        texts.append(format_amount(units, labels.get_denomination(token)))
     first, second, *_ = *texts, None, None
     return first, second
 

@@ -39,8 +39,10 @@ def describe_max(
         assets = [payment.asset]
     text = f"{units:,} units"
     if assets:
-        name = "sats" if assets[0] is None else app.labels.show(assets[0])
-        text = format_amount(units, zkbtc if name == "zkBTC" else app.labels.denominations.of(name))
+        name = "sats" if assets[0] is None else app.labels.format_token(assets[0])
+        text = format_amount(
+            units, zkbtc if name == "zkBTC" else app.labels.denominations.get_denomination(name)
+        )
     described = Max(largest.parameter, str(units), text, largest.is_all, payment=None)
     if payment is not None:
         described.payment = "in" if payment.is_paid_in else "out"

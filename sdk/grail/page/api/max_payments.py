@@ -40,7 +40,7 @@ async def find_max_payment(call: ApiCall, body: MaxPaymentRequest) -> MaxPayment
     """What POST pay would send now for the amount "max". Nothing is sent."""
     session = call.session
     wallet = open_local_wallet(session, body.wallet)
-    payee = session.payee(body.to)
+    payee = session.resolve_payee(body.to)
     await session.refresh()
     if body.token is None:
         policy = CoinPolicy.UNCONFIRMED | CoinPolicy.OLD
@@ -51,10 +51,10 @@ async def find_max_payment(call: ApiCall, body: MaxPaymentRequest) -> MaxPayment
         text = f"{format_amount(units)}, after a fee of {format_amount(built.fee)}"
         remainder = sweep.remainder(built)
     else:
-        token = session.labels.token(body.token)
+        token = session.labels.resolve_token(body.token)
         balance = WholeBalance(wallet, token, b"", CoinPolicy.UNCONFIRMED)
         units = balance.measure()
-        text = format_amount(units, abbreviate_token(session.labels.denomination(token)))
+        text = format_amount(units, abbreviate_token(session.labels.get_denomination(token)))
         remainder = balance.describe_remainder()
     if remainder:
         call.warnings.append(remainder)

@@ -94,7 +94,9 @@ async def get_network(call: ApiCall) -> Network:
     session = call.session
     quorum = (await session.refresh()).roster.quorum
     ledger = session.ledger
-    return Network(call.network.name, ledger.height, len(ledger.waiting), session.network.k, quorum)
+    return Network(
+        call.network.name, ledger.height, len(ledger.unconfirmed_txids), session.network.k, quorum
+    )
 
 
 def can_skip_days(network: site.Network | None) -> bool:
@@ -126,7 +128,7 @@ async def get_transaction(call: ApiCall) -> Status:
     """Whether a transaction is confirmed and final."""
     txid = pasted_text.txid(call.path_params["txid"])
     try:
-        status = await call.session.fate(txid)
+        status = await call.session.fetch_tx_status(txid)
     except InvalidInput as exc:
         raise NotFound(str(exc), hint=exc.hint) from exc
     return Status(str(txid), status.state, status.depth, status.final)

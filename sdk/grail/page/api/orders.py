@@ -168,7 +168,7 @@ async def _write_order(desk: AsyncOrderDesk, wish: OrderWish) -> OrderTerms:
     def parse_optional(name: str, value: str | int | None, token: App | None) -> int | None:
         return None if value is None else parse(name, value, [token])
 
-    sold = labels.token(wish.give)
+    sold = labels.resolve_token(wish.give)
     bought = next(token for token in desk.pair if token != sold)
     terms = await desk.sell(
         sold,

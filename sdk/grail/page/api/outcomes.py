@@ -58,7 +58,9 @@ class Outcome(Struct):
 async def get_outcome(call: ApiCall, query: OutcomeQuery) -> Outcome:
     """What became of the call with an idempotency key. Unlike a repeat, this never pays."""
     session = call.session
-    payer = session.faucet() if query.wallet is None else open_local_wallet(session, query.wallet)
+    payer = (
+        session.load_faucet() if query.wallet is None else open_local_wallet(session, query.wallet)
+    )
     outcome = await _find_outcome(call, payer.script, query.key)
     if outcome.state not in ("running", "paid"):
         outcome.failure = FailureLog(session.store, payer.script).find(query.key) or UNSET
@@ -80,7 +82,7 @@ def record_failure(call: ApiCall, body: object = None) -> Iterator[None]:
         raise
     except GrailError as error:
         text = describe_error(error, call.reader)
-        text.message = call.session.labels.named(text.message)
+        text.message = call.session.labels.replace_ids_with_names(text.message)
         failures.record(call.once, text)
         raise
 
@@ -89,7 +91,7 @@ async def _find_outcome(call: ApiCall, script: bytes, once: str) -> Outcome:
     session = call.session
     key = parse_idempotency_key(once)
     # A call that has outlived an earlier server still has its lock.
-    is_locked = make_key_lock(script, key) in session.outbox.locks.locked()
+    is_locked = make_key_lock(script, key) in session.outbox.locks.read_locked_coins()
     if is_locked or once in call.running_keys:
         return Outcome("running")
     await session.refresh()
@@ -105,7 +107,7 @@ async def _find_outcome(call: ApiCall, script: bytes, once: str) -> Outcome:
     sent = session.outbox.get_by_key(script, make_keyed_intent(key, b""))
     if sent is None:
         return Outcome("unpaid", overtaken=_is_overtaken(session, script, key))
-    status = session.outbox.status(sent, session.ledger)
+    status = session.outbox.get_status(sent, session.ledger)
     if status.sent and not is_dropped(session, status):
         return _describe_outcome(call, "paid", sent)
     return _describe_outcome(call, "unpaid" if status.dead else "pending", sent)
@@ -133,7 +135,10 @@ async def is_interrupted(call: ApiCall, body: object = None) -> bool:
 def _is_overtaken(session: Session, script: bytes, key: str) -> bool:
     for unsigned in session.outbox.prepared.list(script):
         if get_idempotency_key(unsigned.job.intent) == key:
-            return session.outbox.status(unsigned.job, session.ledger).state in (CONFLICTED, LOST)
+            return session.outbox.get_status(unsigned.job, session.ledger).state in (
+                CONFLICTED,
+                LOST,
+            )
     return False
 
 
@@ -144,7 +149,7 @@ def _describe_parts(call: ApiCall, progress: CallProgress) -> Outcome:
         status.dead for status in progress.unpaid_attempts
     )
     state: OutcomeState = "partly_paid" if progress.open else "paid"
-    if record.lock in session.outbox.locks.locked():
+    if record.lock in session.outbox.locks.read_locked_coins():
         state = "running"
     elif may_still_pay or (progress.open and progress.is_resumable):
         state = "pending"

@@ -41,14 +41,14 @@ def _reword_underflow(app: AsyncDeployedApp, error: GrailError, rejection: Unsat
     error.hint = "try another amount"
     if len(rejection.values) != 2:
         return
-    chain = app.now()
+    chain = app.get_chain_state()
     available, requested = rejection.values.values()
     message = f"the difference is below zero, since the app takes {requested:,} from {available:,}"
     error.args = make_unsatisfied_error(message, rejection.file, rejection.line, {}).args
     assert chain.pool is not None
-    holds = app.views(chain).of(chain.pool).holds
+    holds = app.make_decoder(chain).decode_coin(chain.pool).holds
     if reserves := [
-        format_amount(n, abbreviate_token(holds.denominations.of(token)))
+        format_amount(n, abbreviate_token(holds.denominations.get_denomination(token)))
         for token, n in holds.items()
         if n == available
     ]:

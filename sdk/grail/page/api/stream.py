@@ -61,11 +61,11 @@ class Watch:
         ledger = call.session.ledger
         await session.refresh()
         heights = range(max(ledger.first, ledger.height + 1 - WATCHED_BLOCKS), ledger.height + 1)
-        blocks = {height: ledger.block(height)[0] for height in heights}
+        blocks = {height: ledger.get_block(height)[0] for height in heights}
         events = list[Struct]()
         # Read the ledger before the first await, since other calls may refresh it meanwhile.
-        txids = {height: ledger.block(height)[1][1:] for height in heights}
-        mempool = ledger.waiting
+        txids = {height: ledger.get_block(height)[1][1:] for height in heights}
+        mempool = ledger.unconfirmed_txids
         oldest = min(self._blocks, default=heights.stop)
         for height in (
             height
@@ -94,7 +94,7 @@ async def _read_app_events(session: Session, contract: Contract, stage: TxStage)
 
 async def _describe_transaction(session: Session, txid: Txid, height: int | None) -> Transaction:
     ledger = session.ledger
-    tx = ledger.ever_seen(txid)
+    tx = ledger.get_seen_tx(txid)
     if tx is None:  # the network went back in time
         return Transaction(str(txid), height, "", [])
     flow = build_flow(tx, ledger, session.labels)

@@ -220,7 +220,7 @@ async def preview_with_step_rows(
     slippage = SLIPPAGE if own_slippage is None else own_slippage
     limits = _compute_limits(body, preview.steps, preview.gets, slippage)
     for key, units in body.at_least.items():
-        name = key if key == SATS else wallet.labels.show(wallet.labels.token(key))
+        name = key if key == SATS else wallet.labels.format_token(wallet.labels.resolve_token(key))
         limits[name] = max(int(units), limits.get(name, int(units)))
     saved_preview = SavedPreview(
         _identify_request(wallet, body),

@@ -165,14 +165,14 @@ class StepAdder:
     def _read_amount(self, token_name: str, value: str | int) -> int | str:
         """Return an amount of a token: a linked number, or a text that names the token."""
         labels = self._labels
-        token = labels.token(token_name)
-        name = labels.show(token)
+        token = labels.resolve_token(token_name)
+        name = labels.format_token(token)
         if (reference := match_reference(value)) is None:
             units = parse_amount_field(
                 labels, name, value, [token], require_units=self._require_units
             )
-            return format_amount(units, labels.denomination(token))
-        if labels.known(reference["token"]) != token:
+            return format_amount(units, labels.get_denomination(token))
+        if labels.get_known_app(reference["token"]) != token:
             raise InvalidInput(
                 f"got {reference[0]}, expected an amount of {name}",
                 hint=f"write step{reference['step']}.{name}",

@@ -61,7 +61,7 @@ class PriceCard:
 
         def is_filled(method: Method, parameter: str) -> bool:
             with suppress(GrailError):  # the callee's own page says why its prices are unknown
-                described = self.app.description.method(method.name)
+                described = self.app.description.get_method(method.name)
                 if self.app.reader.prices.has_callee_price(described, parameter):
                     return True
             price = find_declared_price(declarations, f"{method.name}.{parameter}")

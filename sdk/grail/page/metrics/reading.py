@@ -62,7 +62,7 @@ def read_view_metrics(
             metrics.changes = _find_first_changes(source, actions)
         if metrics.has_declared or source.evaluator.pairs:
             # As in the activity's rows, an action counts in the block that confirmed it.
-            confirmed_at = app.session.ledger.confirmed_at
+            confirmed_at = app.session.ledger.get_confirmation_height
             metrics.history = [
                 (confirmed_at(step.moment.txid) if step.moment.txid else step.moment.block, step)
                 for step in source.list_history(owner, max_steps).steps

@@ -88,7 +88,9 @@ class Faucet:
 
     def _has_paid_all(self, address: str) -> bool:
         session = self._connection.session
-        payments = [(session.faucet(), _make_sats_key(address, self._find_sats_amount(address)))]
+        payments = [
+            (session.load_faucet(), _make_sats_key(address, self._find_sats_amount(address)))
+        ]
         if (account := self.offer.account) is not None:
             payments += [(account, _make_token_key(address, token)) for token in self.offer.tokens]
         return all(has_paid(session, payer.script, key) for payer, key in payments)
@@ -96,7 +98,7 @@ class Faucet:
     def _find_sats_amount(self, address: str) -> int:
         """Return the amount of this address's first payment, which a restart must not change."""
         session = self._connection.session
-        for key in session.outbox.list_idempotency_keys(session.faucet().script):
+        for key in session.outbox.list_idempotency_keys(session.load_faucet().script):
             paid_address, _, sats = key.partition("-")
             if paid_address == address and sats.isdecimal():
                 return int(sats)
@@ -136,7 +138,7 @@ class Faucet:
             except Unavailable:  # a later request may succeed
                 raise
             except GrailError as exc:  # it may last, and must not withhold the sats
-                name = self._connection.session.labels.show(token)
+                name = self._connection.session.labels.format_token(token)
                 if not isinstance(exc, InsufficientFunds):
                     logging.getLogger(__name__).warning("the faucet cannot pay %s: %s", name, exc)
                 warnings.append(f"The faucet cannot pay {name} now. Tell the site's author.")
@@ -166,7 +168,7 @@ def _plan_transfer(session: Session, token: App, units: int, address: str) -> Op
     A repeat then finishes or replaces an unsent transfer of another amount. `wallet.transfer` would
     reject its key for ever.
     """
-    payee = session.payee(address)
+    payee = session.resolve_payee(address)
 
     def build(funding: Purse) -> Assembled:
         return draft_transfer(session.context(), funding, token, units, to=payee)

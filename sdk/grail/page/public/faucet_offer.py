@@ -29,9 +29,11 @@ class FaucetOffer:
 
     def describe(self, labels: Labels) -> str:
         """List the amounts."""
-        amounts = {labels.show(token): units for token, units in self.tokens.items()}
-        tokens = labels.denominations.for_display(amounts)
-        texts = (format_amount(units, tokens.of(name)) for name, units in amounts.items())
+        amounts = {labels.format_token(token): units for token, units in self.tokens.items()}
+        tokens = labels.denominations.select_for_display(amounts)
+        texts = (
+            format_amount(units, tokens.get_denomination(name)) for name, units in amounts.items()
+        )
         return " and ".join((format_amount(self.sats), *texts))
 
 
@@ -73,9 +75,9 @@ def _read_token_amounts(session: Session, texts: Sequence[str], account: Account
                 f"faucet: got {format_input(text)}, expected one positive amount for each token",
                 hint='list each token once, as in "100 USD"',
             )
-        balance = sum(coin.units(token) for coin in session.held(account.script))
+        balance = sum(coin.units(token) for coin in session.list_held_coins(account.script))
         if balance < units:
-            held = format_amount(balance, session.labels.denomination(token))
+            held = format_amount(balance, session.labels.get_denomination(token))
             raise InvalidInput(
                 f"faucet: {account.name} has {held}, expected at least {text}",
                 hint="fund that wallet for all visitors first: the faucet does not mint",

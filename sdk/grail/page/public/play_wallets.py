@@ -223,7 +223,7 @@ class PlaySession(VisitorSession):
     def _check_not_cancelled(self, jobs: list[Outgoing]) -> None:
         """Raise `Superseded` if the visitor has cancelled a job. A new attempt would undo that."""
         for job in jobs:
-            status = self.outbox.status(job, self.ledger)
+            status = self.outbox.get_status(job, self.ledger)
             if status.cancelled:
                 raise Superseded(
                     f"{job.what} not sent: your transaction {status.by} has spent its coins",

@@ -58,14 +58,14 @@ class VisitorSession(Session):
         self.labels = _VisitorLabels(store, author.labels)
         self.fetch_teacher_apps = self._collect_prices
 
-    def payee(self, payee: Payee) -> bytes:
-        """See `Session.payee`. The views call the visitor's wallet "you", so that is a name too."""
+    def resolve_payee(self, payee: Payee) -> bytes:
+        """See `Session.resolve_payee`. It accepts "you", the views' name for the visitor."""
         is_own = isinstance(payee, str) and payee.strip().lower() == "you"
-        return super().payee(WALLET_NAME if is_own else payee)
+        return super().resolve_payee(WALLET_NAME if is_own else payee)
 
-    def ranked(self, keys: Sequence[XOnlyKey]) -> HostTransport:
-        """See `Session.ranked`. All visitors use the same connections."""
-        return self._author.ranked(keys)
+    def open_transport(self, keys: Sequence[XOnlyKey]) -> HostTransport:
+        """See `Session.open_transport`. All visitors use the same connections."""
+        return self._author.open_transport(keys)
 
     async def find_operators(self, *, if_due: bool = False) -> bool:
         """See `Session.find_operators`."""

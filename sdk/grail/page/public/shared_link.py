@@ -45,7 +45,7 @@ def choose_link(store: Store | None, *, new_code: bool) -> SharedLink:
         if new_code:
             return SharedLink(0, code)
         raise DecodeError(
-            f"{store.shown(SHARED_LINK)} is corrupt: expected a port and a join code",
+            f"{store.format_path(SHARED_LINK)} is corrupt: expected a port and a join code",
             hint="pass --new-link or new_link=True, and the old link's port to keep the wallets",
         ) from None
     return SharedLink(stored.port, code) if new_code else stored

@@ -66,7 +66,7 @@ class VisitorStore:
             return  # the devnet was deleted
         # A call that is being proved outlives the server, and its repeat must find its records.
         has_running_call = self._own.read(CLAIMS) is not None
-        has_records = any(self._own.names(folder) for folder in FOLDERS if folder != WALLETS)
+        has_records = any(self._own.list_names(folder) for folder in FOLDERS if folder != WALLETS)
         if self._folder is None or has_running_call or has_records:
             return
         if self._in_memory is None:
@@ -93,16 +93,16 @@ class VisitorStore:
         """See `Store.remove`."""
         self._choose_store(name).remove(name)
 
-    def names(self, folder: str) -> list[str]:
-        """See `Store.names`. The author's files are never listed."""
-        return self._choose_store(folder).names(folder)
+    def list_names(self, folder: str) -> list[str]:
+        """See `Store.list_names`. The author's files are never listed."""
+        return self._choose_store(folder).list_names(folder)
 
-    def locked(self) -> AbstractContextManager[object]:
-        """See `Store.locked`."""
-        return self._own.locked()
+    def hold_lock(self) -> AbstractContextManager[object]:
+        """See `Store.hold_lock`."""
+        return self._own.hold_lock()
 
-    def shown(self, name: str) -> str:
-        """See `Store.shown`. Visitors do not learn the server's paths."""
+    def format_path(self, name: str) -> str:
+        """See `Store.format_path`. Visitors do not learn the server's paths."""
         return f"{name} (on the server)"
 
     def _choose_store(self, name: str) -> Store:

@@ -128,7 +128,7 @@ def _render_toolbar(visitor: VisitorNetwork) -> Html:
 def _render_funding_notice(visitor: VisitorNetwork) -> Html:
     session = visitor.session
     is_funded = not visitor.address or any(
-        not coin.charms for coin in session.ledger.coins(session.payee(WALLET_NAME))
+        not coin.charms for coin in session.ledger.list_coins(session.resolve_payee(WALLET_NAME))
     )
     funding_link = render_view_link("Fund your address", "wallets", WALLET_NAME, class_="link")
     notice = tag("p", "You have no sats for fees here yet. ", funding_link, class_="card padded")

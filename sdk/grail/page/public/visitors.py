@@ -67,7 +67,7 @@ class Visitors:
         if isinstance(account, WatchOnlyAccount):
             account.import_into(visitor.store, WALLET_FILE)
         else:
-            account.keep_in(visitor.store, WALLET_FILE)
+            account.save_if_missing(visitor.store, WALLET_FILE)
         cookie = secrets.token_urlsafe(32)
         visitor.last_seen = self._clock()
         visitor.cookie_hashes.append(_hash_cookie(cookie))

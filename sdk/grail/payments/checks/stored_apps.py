@@ -38,7 +38,7 @@ _PAY_ANYWAY_HINT = web_wording.add_web_wording(
 
 def _get_hosts_and_min_copies(session: SendContext) -> tuple[HostTransport, int]:
     roster = session.context().roster
-    return session.ranked(roster.keys), len(roster.keys) - roster.quorum + 1
+    return session.open_transport(roster.keys), len(roster.keys) - roster.quorum + 1
 
 
 async def check_storage_capacity(session: SendContext, apps: Sequence[AppFiles]) -> None:
@@ -77,7 +77,7 @@ async def upload_apps(
 
 
 def _track_if_unconfirmed(session: SendContext, app: AppFiles) -> None:
-    record = None if session.ledger.confirmations(app.txid) else session.outbox.get(app.txid)
+    record = None if session.ledger.count_confirmations(app.txid) else session.outbox.get(app.txid)
     if record is not None and (tx_spell := spell.readable(record.tx)) is not None:
         for contract in tx_spell.contracts:
             if contract.vk == app.vk:
@@ -175,13 +175,15 @@ def _find_tx_naming_app(ledger: Ledger, app: Contract) -> Txid | None:
         return main_utxo.outpoint.txid
     if not ledger.find_missing_bundles_for_scripts(ledger.record.guarded(app, ledger.network)):
         return None
-    return next((tx.txid for tx in ledger.newest() if app.vk in spell.vks([tx])), None)
+    return next((tx.txid for tx in ledger.iter_newest_first() if app.vk in spell.vks([tx])), None)
 
 
 def is_deposit_only(assembled: Assembled) -> bool:
     """Whether the apps of a transaction together gain some sats or tokens, and lose none."""
     assert assembled.spell is not None
-    scripts = {assembled.context.guard(act.contract).script_pubkey for act in assembled.acts}
+    scripts = {
+        assembled.context.get_guarded_address(act.contract).script_pubkey for act in assembled.acts
+    }
     inputs = ((-1, spend.coin.output, spend.coin.charms) for spend in assembled.spends)
     outputs = ((1, *pair) for pair in zip(assembled.tx.outputs, assembled.spell.outs, strict=False))
     gains = Counter[App | None]()

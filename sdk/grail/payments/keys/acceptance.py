@@ -82,7 +82,7 @@ def check_transaction_keys(session: SendContext, assembled: Assembled) -> None:
     rejected_vks = {vk for vk, bundle in ledger.bundles.items() if _find_violated_rule(bundle)}
     paid_contracts = (
         contract
-        for contract in ledger.contracts()
+        for contract in ledger.list_contracts()
         if contract.vk in rejected_vks
         and not scripts.isdisjoint(ledger.record.guarded(contract, session.network))
     )
@@ -93,7 +93,7 @@ def _check_contract_keys(session: SendContext, contracts: Iterable[Contract]) ->
     for contract in contracts:
         bundle = session.ledger.bundles.get(contract.vk)
         if bundle is not None and (rule := _find_violated_rule(bundle)):
-            raise _make_keys_error(rule, session.labels.show(contract.token))
+            raise _make_keys_error(rule, session.labels.format_token(contract.token))
 
 
 def _find_violated_rule(bundle: Bundle) -> str:

@@ -101,7 +101,7 @@ async def _download_zkey(
         + 2 * circuit.raw.sizes[0]
         + MAX_CONTRIBUTIONS_BYTES
     )
-    hosts = session.ranked(session.context().roster.keys)
+    hosts = session.open_transport(session.context().roster.keys)
     label = f"the proving key of {app.name}.{action}"
     try:
         digest = circuit.key_file.named()

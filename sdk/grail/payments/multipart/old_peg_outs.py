@@ -31,8 +31,8 @@ MAX_PARTS = 1_000
 
 def read_old_peg_outs(session: SendContext) -> Iterator[MultipartRecord]:
     """Yield a record for each such peg-out whose first part is pending. Nothing is written."""
-    if any(name.endswith(OLD_TOTAL_SUFFIX) for name in session.store.names(UNFINISHED)):
-        for _, job in session.outbox.pending.jobs():
+    if any(name.endswith(OLD_TOTAL_SUFFIX) for name in session.store.list_names(UNFINISHED)):
+        for _, job in session.outbox.pending.iter_records():
             if job.what == PEG_OUT and (record := read_old_peg_out(session, job)):
                 yield record
 
@@ -53,7 +53,7 @@ def read_old_peg_out(session: SendContext, first: Outgoing) -> MultipartRecord |
     if (raw := session.store.read(name)) is None:
         return None
     if not raw.isdigit():
-        raise make_damaged_file_error(session.store.shown(name), "expected a number")
+        raise make_damaged_file_error(session.store.format_path(name), "expected a number")
     total = int(raw)
     # An intent with a key has only a hash of the arguments.
     candidates = (
@@ -63,14 +63,16 @@ def read_old_peg_out(session: SendContext, first: Outgoing) -> MultipartRecord |
     )
     terms = next((each for each in candidates if each.make_intent(0) == first.intent), None)
     if terms is None:
-        raise make_damaged_file_error(session.store.shown(name), "it does not match its peg-out")
+        raise make_damaged_file_error(
+            session.store.format_path(name), "it does not match its peg-out"
+        )
     jobs = [*_iter_stored_parts(session, script, terms)]
     attempts = [
         PartAttempt(index, job.txid, count_burned(session, job.psbt.tx)) for index, job in jobs
     ]
     if terms.once is None:
         attempts += _find_closed_parts(session, first, terms, total, attempts)
-    statuses = [(index, session.outbox.status(job, session.ledger)) for index, job in jobs]
+    statuses = [(index, session.outbox.get_status(job, session.ledger)) for index, job in jobs]
     paid_indexes = {index for index, status in statuses if status.sent}
     is_cancelled = any(status.cancelled and index not in paid_indexes for index, status in statuses)
     return MultipartRecord(
@@ -130,7 +132,7 @@ def _find_closed_parts(
     indexes = {attempt.index for attempt in stored}
     free_indexes = (index for index in count() if index not in indexes)
     remaining = total - sum(attempt.units for attempt in stored if ledger.is_live(attempt.txid))
-    later = [*takewhile(lambda tx: tx.txid != first.txid, ledger.newest())]
+    later = [*takewhile(lambda tx: tx.txid != first.txid, ledger.iter_newest_first())]
     parts = list[PartAttempt]()
     for tx in reversed(later):
         if tx.txid in txids or not _is_sent_to(session, tx, first.accounts[0], terms.pay_to):

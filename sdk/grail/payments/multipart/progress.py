@@ -22,7 +22,7 @@ AmountFormatter = Callable[[int, str], str]
 
 
 def _format_units(units: int, token: str) -> str:
-    return format_amount(units, NO_DECIMALS.of(token))
+    return format_amount(units, NO_DECIMALS.get_denomination(token))
 
 
 class PaidPart(NamedTuple):
@@ -125,7 +125,7 @@ def measure_progress(session: SendContext, record: MultipartRecord) -> CallProgr
 def _find_status(session: SendContext, txid: Txid) -> TxStatus | None:
     """Return None for a transaction that was never stored, or that the outbox has deleted."""
     try:
-        return session.outbox.status(session.outbox.pending.get(txid) or txid, session.ledger)
+        return session.outbox.get_status(session.outbox.pending.get(txid) or txid, session.ledger)
     except InvalidInput as error:
         if type(error) is not InvalidInput:  # a damaged file may hide a payment
             raise
@@ -175,7 +175,7 @@ def make_paid_part_record(session: SendContext, progress: CallProgress) -> Outgo
     record = progress.record
     for part in reversed([*progress.paid_parts.values()]):
         sent = session.outbox.get(part.txid)
-        if (tx := sent.tx if sent else session.ledger.ever_seen(part.txid)) is not None:
+        if (tx := sent.tx if sent else session.ledger.get_seen_tx(part.txid)) is not None:
             return Outgoing(record.what, encode_signed_request(tx), 0, accounts=(record.account,))
     return None
 
@@ -211,7 +211,7 @@ def prune_records(session: SendContext, script: bytes) -> None:
     """
     outbox = session.outbox
     calls = list_progress(session, script)
-    locked = outbox.locks.locked()
+    locked = outbox.locks.read_locked_coins()
     for call in calls:
         record = call.record
         if record.lock in locked or any(map(outbox.pending.get, record.txids)):

@@ -102,7 +102,7 @@ class MultipartFolder:
         try:
             return MultipartRecord.from_fields(codec.decode(raw, max_bytes=MAX_FILE))
         except InvalidInput as exc:
-            raise make_damaged_file_error(self._store.shown(name), str(exc)) from exc
+            raise make_damaged_file_error(self._store.format_path(name), str(exc)) from exc
 
     def find(self, txid: Txid) -> MultipartRecord | None:
         """Return the call of which this transaction is a part."""

@@ -126,7 +126,7 @@ class PartSender:
             if self.record is None or receipt.txid in self.record.txids:
                 break
             if other_call is None:
-                self.add_attempts(index, [await self._session.known(receipt.txid)])
+                self.add_attempts(index, [await self._session.fetch_transaction(receipt.txid)])
                 break
             if not receipt.earlier or self.record.key is not None:
                 break
@@ -277,7 +277,7 @@ async def read_receipt(session: Session, what: str, txid: Txid) -> Receipt:
     if (sent := session.outbox.get(txid)) is not None:
         tx, fee = sent.tx, sent.fee
     else:
-        tx = await session.known(txid)
+        tx = await session.fetch_transaction(txid)
         _, fee = await ancestor_fees.sum_size_and_fees(session.ledger, [txid])
     job = Outgoing(what, encode_signed_request(tx), fee)
     return replace(steps.build_receipt(session, job, tx, fee), earlier=True)

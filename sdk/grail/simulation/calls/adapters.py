@@ -34,7 +34,7 @@ def build_adapter(world: World, exchange: AppState) -> PooledApp:
     """Return the argument of `deploy`. Raises `InvalidInput` for an unsuitable exchange."""
     check_trial_trades(build_market(world, exchange, script_fe(TRIAL_SENDER)))
     exchange_class = exchange.app.plain.rules.app
-    name = world.app_name(exchange.app)
+    name = world.get_app_name(exchange.app)
     actions = [sale.method.name for sale in list_swap_sales(exchange.app.outline, name)]
     if may_pay_owner(exchange_class, actions):  # only then is it worth a compilation
         check_payees(describe(exchange_class, warns=False), name)
@@ -61,7 +61,7 @@ class DeployAdapters:
             with prefix_errors(DEPLOY, path):
                 exchange = adapters.get_exchange_state(world, number)
                 if adapters.needs_adapter(exchange):
-                    name = world.app_name(exchange.app)
+                    name = world.get_app_name(exchange.app)
                     tokens = adapters.name_traded_tokens(world, exchange)
                     check_exchange_tokens(
                         app.plain.rules.app, arguments.private, path, name, tokens

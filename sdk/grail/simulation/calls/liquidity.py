@@ -114,7 +114,7 @@ class LiquidityCalls(Owned):
 
     def _read_provider(self, pool: Any) -> Provider:
         world = self.simulation.world
-        state = get_exchange_state(world, world.labels.contract(pool))
+        state = get_exchange_state(world, world.labels.resolve_contract(pool))
         return read_provider(world, state, self.number, self._signed_balances)
 
     def _quote_request(self, pool: Any, request: Request) -> LiquidityQuote:
@@ -137,7 +137,7 @@ class LiquidityCalls(Owned):
         deadline = read_optional_limit(deadline, "blocks")
         limits = Limits.from_arguments(min_out, slippage)
         world = self.simulation.world
-        state = get_exchange_state(world, world.labels.contract(pool))
+        state = get_exchange_state(world, world.labels.resolve_contract(pool))
 
         def pay() -> SimulatedLiquidity:
             check_deadline(world.height, deadline)

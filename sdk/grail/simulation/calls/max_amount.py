@@ -37,7 +37,7 @@ def resolve_max(
             if isinstance(refusal, Refusal) and (operation := find_failed_operation(refusal)):
                 attach_difference(error, operation)
             raise
-        plan.balances()
+        plan.compute_balances()
         runs = [call.tx for call in (plan, *plan.called)]
         writes = [
             ((index, key), get_map_reads(entries).get(key), row)
@@ -46,5 +46,5 @@ def resolve_max(
         ]
         return Effects([*plan.iter_moves()], [tx.after for tx in runs], writes)
 
-    largest = find_max(state.app.outline.method(action), request, run_trial)
+    largest = find_max(state.app.outline.get_method(action), request, run_trial)
     return WrittenArguments(insert_number(largest.stored), arguments.parsed.with_max(largest))

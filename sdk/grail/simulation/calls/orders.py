@@ -39,7 +39,7 @@ def deploy_desk(
     sim: Running, wallet: Any, exchange: Any, exchange_class: Any, **options: Any
 ) -> Any:
     """See `OrderDesk.deploy`. Returns the desk's app."""
-    contract = sim.world.labels.contract(exchange)
+    contract = sim.world.labels.resolve_contract(exchange)
     state = markets.get_exchange_state(sim.world, contract)
     market = markets.build_market(sim.world, state, script_fe(TRIAL_SENDER))
     exchange_class = exchange_class or state.app.plain.rules.app
@@ -70,11 +70,11 @@ def _read_fields(state: AppState) -> dict[str, int]:
 def _find_desk(sim: Running, which: Any) -> AppState:
     """Return a desk, or an exchange's newest one."""
     world = sim.world
-    contract = sim.world.labels.contract(which)
+    contract = sim.world.labels.resolve_contract(which)
     if (state := world.find_app(contract)) is not None and is_desk(state.app.outline):
         return state
     if (state := next(_iter_desks(world, contract), None)) is None:
-        raise make_no_desk_error(world.labels.show(contract.token))
+        raise make_no_desk_error(world.labels.format_token(contract.token))
     return state
 
 
@@ -127,7 +127,7 @@ class SimulatedDeskReader(DeskReader):
 
     @property
     def _state(self) -> AppState:
-        return self._sim.world.state_of(self._deployed)
+        return self._sim.world.get_app_state(self._deployed)
 
     def read_orders(self) -> DeskOrders:
         """Return the orders at this desk, and at the exchange's earlier ones."""

@@ -62,8 +62,8 @@ class PoolCalls(LiquidityCalls):
         """Open a pool with reserves of two tokens, as `Wallet.create_pool` does."""
         check_ignored_options(options, "create_pool")
         world = self.simulation.world
-        first = world.labels.token(asset_a)
-        second = world.labels.token(asset_b)
+        first = world.labels.resolve_token(asset_a)
+        second = world.labels.resolve_token(asset_b)
         a = read_units(world.labels, a, first)
         b = read_units(world.labels, b, second)
         fee = read_basis_points(fee, "fee")

@@ -239,7 +239,7 @@ def _list_gains(plans: Sequence[Plan]) -> list[Gain]:
     """Return what each step gives. Unnamed apps may share a class, so their ids are the keys."""
     gains: list[Gain] = []
     for plan in plans:
-        own_token = plan.world.shown(plan.state.tokens[0])
+        own_token = plan.world.format_token(plan.state.tokens[0])
         gets = SimulatedReceipt(plan).gets
         gains.append(
             (
@@ -307,8 +307,8 @@ def _plan_call(
 ) -> Plan:
     """Plan a step in a world that may show what the earlier steps leave."""
     if (start := world.before_steps) is not None:
-        arguments = accept_own_changes(start, start.state_of(app), arguments)
-    return Plan(world, world.state_of(app), action, arguments, sender, show_prints=False)
+        arguments = accept_own_changes(start, start.get_app_state(app), arguments)
+    return Plan(world, world.get_app_state(app), action, arguments, sender, show_prints=False)
 
 
 def _show_to_next_steps(world: World, earlier: Sequence[Plan], apps: Sequence[Contract]) -> World:
@@ -328,7 +328,9 @@ def _iter_self_payments(plan: Plan) -> Iterator[BalanceChange]:
             )
     for call in (plan, *plan.called):
         yield from (
-            (sender, token, -units) for owner, token, units in call.payments() if owner == sender
+            (sender, token, -units)
+            for owner, token, units in call.list_payments()
+            if owner == sender
         )
 
 
@@ -338,10 +340,10 @@ def _check_transaction(plans: Sequence[Plan], label: str) -> NewBalances:
         plan.show()
         check_payments_to_apps(plan)
     if len(plans) == 1:
-        return plans[0].balances()
+        return plans[0].compute_balances()
     _check_steps_compatible(plans)
     world = plans[0].world
-    flows = [flow for plan in plans for flow in plan.flows()]
+    flows = [flow for plan in plans for flow in plan.list_balance_changes()]
     balances = compute_balances(world, flows, lambda: label)
     if self_payments := [flow for plan in plans for flow in _iter_self_payments(plan)]:
         try:
@@ -358,7 +360,7 @@ def _check_no_credit(plans: Sequence[Plan], label: str) -> None:
     flows = list[BalanceChange]()
     for stage in split_stages(plans)[:-1]:
         for plan in stage:
-            flows += [*plan.flows(), *_iter_self_payments(plan)]
+            flows += [*plan.list_balance_changes(), *_iter_self_payments(plan)]
         try:
             compute_balances(plans[0].world, flows, lambda: label)
         except InsufficientFunds as exc:
@@ -486,7 +488,9 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         sender = self._wallet.number
         markets = markets_at_start = [build_market(world, state, sender) for state in states]
         if (after := _show_to_next_steps(world, self._plans, order.pools)) is not world:
-            markets = [build_market(after, after.state_of(state.app), sender) for state in states]
+            markets = [
+                build_market(after, after.get_app_state(state.app), sender) for state in states
+            ]
         calls = swap.iter_calls(markets, [state.app.outline for state in states])
         step_count = len(self._steps)
         try:
@@ -552,7 +556,7 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
             total_limits=self._limits,
             options=options,
         )
-        state = get_exchange_state(world, world.labels.contract(call.pool))
+        state = get_exchange_state(world, world.labels.resolve_contract(call.pool))
         app = state.app
         self._check_app_fits(app)
         provider = read_provider(world, state, self._wallet.number)
@@ -562,7 +566,7 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         def plan_step(plans: Sequence[Plan]) -> _Step:
             current = provider
             if (after := _show_to_next_steps(world, plans, [app.contract])) is not world:
-                current = read_provider(after, after.state_of(app), self._wallet.number)
+                current = read_provider(after, after.get_app_state(app), self._wallet.number)
             quote = run_now(call.plan(current, partial(plan_request, current), earlier))
             plan = _place_step(world, app, plans, partial(_plan_quote, app, quote, self._wallet))
             return _Step(plan, identity, liquidity=call)
@@ -640,7 +644,7 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         target, positional, keywords = unpack_call(self._wallet, action, args, kwargs)
         links = self._collect_links(target.method, positional, keywords)
         arguments = target.parameters.read(self._world, positional, keywords)
-        state = self._world.state_of(target.deployed)
+        state = self._world.get_app_state(target.deployed)
         app = state.app
         self._check_app_fits(app)
         coins = list_coin_ids(self._world, state, arguments)
@@ -680,13 +684,15 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         _check_steps_compatible(plans)
         for index in list_newly_staged([plan.stage for plan in plans]):
             plan = plans[index]
-            check_step_is_not_private(plan.what(), read_private_call(plan, any_note=True))
+            check_step_is_not_private(
+                plan.format_call_name(), read_private_call(plan, any_note=True)
+            )
 
     def _append_step(self, step: _Step | _RepeatedStep) -> SimulatedPreview:
         world = self._world
         preview: SimulatedPreview = step.make_preview()
         gets, preview.returned = self._link_results(preview.gets, preview.returned, world.labels)
-        preview.gets = Views(world, world.state_of(step.app)).named(gets)
+        preview.gets = Views(world, world.get_app_state(step.app)).named(gets)
         if step.opened:
             preview.opened = self._opened_coins.record(
                 len(self._steps), step.opened, preview.opened
@@ -726,7 +732,7 @@ class SimulatedTogether(BlockLifecycle[SimulatedSum]):
         old_plan = step.plan
         read_output = partial(_read_output, earlier)
         if (call := step.liquidity) is not None:
-            provider = read_provider(world, world.state_of(step.app), old_plan.sender)
+            provider = read_provider(world, world.get_app_state(step.app), old_plan.sender)
             linked_amounts = call.read_linked_amounts(read_output)
             sees_earlier = world.before_steps is not None
             quote = call.resize(provider, linked_amounts, sees_earlier=sees_earlier)

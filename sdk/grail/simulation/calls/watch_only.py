@@ -183,7 +183,7 @@ class WatchOnlyWallet(SimulatedWallet):
 
     def public_key(self, *_: Any, **_fields: Any) -> Any:
         """Raises `InvalidInput`."""
-        self._account.message_secret()
+        self._account.derive_message_secret()
 
     sign = set_price = public_key
 
@@ -279,13 +279,13 @@ class WatchOnlyWallet(SimulatedWallet):
             for label, sign in (("you pay", -1), ("you get", 1))
             if (
                 texts := [
-                    format_amount(abs(n), after.denomination(t))
+                    format_amount(abs(n), after.get_denomination(t))
                     for t, n in own.items()
                     if n * sign > 0
                 ]
             )
         ]
-        gets = {"sats" if t == SATS_NUMBER else after.shown(t): n for t, n in own.items()}
+        gets = {"sats" if t == SATS_NUMBER else after.format_token(t): n for t, n in own.items()}
         summary = f"{name}: {'; '.join(map(' '.join, rows))}".removesuffix(": ")
         rows.append(("miners' fee", format_amount(0)))
         return PreparedCall(psbt.to_base64(), (0,), str(tx.txid), summary, 0, gets, tuple(rows))

@@ -24,13 +24,13 @@ def resolve_units(wallet: Owned, units: int | str, token: int) -> int:
     world = wallet.simulation.world
     balances = wallet._signed_balances or world.balances.get(wallet.number, {})  # noqa: SLF001
     if not balances.get(token):
-        raise make_empty_error(world.denomination(token))
+        raise make_empty_error(world.get_denomination(token))
     return balances[token]
 
 
 def warn_of_untaken(wallet: Owned, units: int, token: int) -> None:
     """Warn if a swap of "max" leaves units in the wallet."""
-    denomination = wallet.simulation.world.denomination(token)
+    denomination = wallet.simulation.world.get_denomination(token)
     _warn_unless_signed(wallet, describe_remainder(denomination, {NOT_TAKEN: units}))
 
 
@@ -53,10 +53,12 @@ def _iter_other_holdings(world: World, owner: int) -> Iterator[str]:
         count = sum(owner in position.coin.fields for position in state.coins.values())
         count += sum(order.owner == owner for order in state.orders.values())
         if count:
-            yield f"{count:,} open position{'s' * (count > 1)} in {world.app_name(state.app)}"
+            yield f"{count:,} open position{'s' * (count > 1)} in {world.get_app_name(state.app)}"
         for declared, entries in zip(state.app.plain.maps, state.maps, strict=True):
-            yield from describe_entries(world.app_name(state.app), declared.shape, entries, owner)
+            yield from describe_entries(
+                world.get_app_name(state.app), declared.shape, entries, owner
+            )
     balances = world.balances[owner]
-    for token in sorted(balances, key=world.shown):
+    for token in sorted(balances, key=world.format_token):
         if (units := balances[token]) and token != SATS_NUMBER:
-            yield format_amount(units, world.denomination(token))
+            yield format_amount(units, world.get_denomination(token))

@@ -101,7 +101,7 @@ def _make_coin(sats: int, script: bytes, height: int) -> Coin:
 def make_vault_coin(world: World, sats: int) -> Coin:
     """Return a coin for the vault that comes from no deposit."""
     context = _make_draft_context(world)
-    return _make_coin(sats, context.guard(context.zkbtc).script_pubkey, world.height)
+    return _make_coin(sats, context.get_guarded_address(context.zkbtc).script_pubkey, world.height)
 
 
 @dataclass(frozen=True, repr=False)

@@ -24,11 +24,11 @@ def get_exchange_state(world: World, number: int) -> AppState:
     state = world.find_app(world.directory.tokens[number].contract)
     if state is None:
         raise InvalidInput(
-            f"got the token {world.shown(number)}, expected an exchange",
+            f"got the token {world.format_token(number)}, expected an exchange",
             hint="pass the result of deploy() or create_pool(), or its name",
         )
     if needs_adapter(state):
-        list_swap_sales(state.app.outline, world.app_name(state.app))
+        list_swap_sales(state.app.outline, world.get_app_name(state.app))
     return state
 
 
@@ -39,9 +39,9 @@ def needs_adapter(exchange: AppState) -> bool:
 
 def name_traded_tokens(world: World, exchange: AppState) -> dict[int, str]:
     """Return the names of the tokens in an app's `Trades`, by their numbers."""
-    sales = list_swap_sales(exchange.app.outline, world.app_name(exchange.app))
+    sales = list_swap_sales(exchange.app.outline, world.get_app_name(exchange.app))
     numbers = (sale.token(exchange.pool.fields, exchange.share_token) for sale in sales)
-    return {number: world.shown(number) for number in numbers}
+    return {number: world.format_token(number) for number in numbers}
 
 
 def read_adapted_exchange(app: AppState) -> int | None:
@@ -62,28 +62,28 @@ def find_adapter(world: World, exchange: AppState) -> AppState | None:
 def resolve_exchange(world: World, number: int) -> int:
     """Return what an app stores for an exchange. Raises `InvalidInput` if it has no adapter."""
     if (adapter := find_adapter(world, get_exchange_state(world, number))) is None:
-        raise make_unadapted_error(world.shown(number))
+        raise make_unadapted_error(world.format_token(number))
     return adapter.share_token
 
 
 def make_rejection_error(world: World, rejection: Refusal) -> Unsatisfied:
-    """Return `rejection.error()`, with the line of a `tx.swap` in the place of its adapter's."""
+    """Return the rejection's error, with the line of a `tx.swap` in the place of its adapter's."""
     if not rejection.callers:
-        return rejection.error()
+        return rejection.make_error()
     callers = [line for line in rejection.callers if line[0] != adapter_rules.__file__]
     if callers and rejection.place[0] == adapter_rules.__file__:
         rejection.at(callers.pop(0))
     rejection.callers = tuple(callers)
     if rejection.message != OTHER_TOKENS:
-        return rejection.error()
+        return rejection.make_error()
     run = rejection.call
     while run is not None and not is_adapter_class(run.inputs[0].layout.app):
         run = run.inner[-1][1] if run.inner else None
     if run is None or run.around is None:
-        return rejection.error()
+        return rejection.make_error()
     exchange = get_exchange_state(world, run.around.apps[EXCHANGE_FIELD].around.token)
     tokens = name_traded_tokens(world, exchange).values()
-    rejection.message = format_other_tokens(world.app_name(exchange.app), [*tokens])
-    error = rejection.error()
+    rejection.message = format_other_tokens(world.get_app_name(exchange.app), [*tokens])
+    error = rejection.make_error()
     error.hint = OTHER_TOKENS_HINT
     return error

@@ -103,7 +103,7 @@ class SimulatedReader(ArgumentReader):
             return token.fe in world.tokens and not world.is_app(token)
 
         def open_callee_feed(field_index: int) -> PriceFeed:
-            token = world.directory.tokens[world.state_of(app).pool.fields[field_index]]
+            token = world.directory.tokens[world.get_app_state(app).pool.fields[field_index]]
             return SimulatedReader(world, world.apps[get_key(token)].app).prices
 
         super().__init__(
@@ -151,7 +151,7 @@ class SimulatedReader(ArgumentReader):
             raise InvalidInput(message, hint="pass an app of this simulation")
         if not state.app.plain.layout.can_own:
             raise InvalidInput(
-                f"{self._world.app_name(state.app)} cannot be an owner: "
+                f"{self._world.get_app_name(state.app)} cannot be an owner: "
                 "it could never use what it owns",
                 hint="pass a wallet, or an app that has a tx.call or a tx.collect",
             )
@@ -197,7 +197,7 @@ class Parameters:
 
     def __init__(self, app: Deployed, name: str) -> None:
         self._app = app
-        self._method = app.outline.method(name)
+        self._method = app.outline.get_method(name)
         self._types = app.plain.methods[name].types
         self._names = tuple(self._types)
         self._converters = [
@@ -300,7 +300,7 @@ def renew_prices(
     values = dict(zip(hints, arguments, strict=True))
     names = [name for name, value in values.items() if isinstance(value, StandingParts)]
     feed = SimulatedReader(world, app).prices
-    for name, price in feed.sign_again(app.outline.method(action), names).items():
+    for name, price in feed.sign_again(app.outline.get_method(action), names).items():
         values[name] = StandingParts(_read_named_parts(hints[name], price))
     if isinstance(arguments, WrittenArguments):
         return WrittenArguments(values.values(), arguments.parsed)

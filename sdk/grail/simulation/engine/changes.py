@@ -34,7 +34,7 @@ def compute_balances(
     for (owner, token), units in total.items():
         holdings = world.balances.setdefault(owner, {})
         if (balance := holdings.get(token, 0)) + units < 0:
-            denomination = world.denomination(token)
+            denomination = world.get_denomination(token)
             name = denomination.name
             owner_name = world.directory.owners[owner]
             hint = "ask the faucet: net.faucet(wallet, sats)" if name == "sats" else ""

@@ -75,7 +75,7 @@ def accept_own_changes(world: World, state: AppState, arguments: Sequence[Any]) 
     handles = []
     for guard, handle in _iter_handles(world, state, arguments):
         if (handle.kind, handle.serial) in guard.coins:
-            find_coin_key(guard, handle, world.app_name(guard.app))
+            find_coin_key(guard, handle, world.get_app_name(guard.app))
             handles.append(replace(handle, seen=None))
         else:
             handles.append(handle)

@@ -35,7 +35,7 @@ def make_call_identity(
     }
     if isinstance(arguments, WrittenArguments) and (request := arguments.parsed.max_request):
         stable_arguments[request.parameter] = MAX  # a repeat would find another number
-    values = wrap_private_values(app.outline.method(action), stable_arguments)
+    values = wrap_private_values(app.outline.get_method(action), stable_arguments)
     return app.key, action, list(values.values())
 
 

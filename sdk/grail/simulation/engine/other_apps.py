@@ -130,7 +130,9 @@ def check_app_fields(world: World, app: Deployed, fields: Mapping[str, int]) -> 
             offers = (
                 [offer.text for offer in other.app.plain.layout.offers.values()] if other else None
             )
-            check_app_offers(f"deploy: {field}", interface, world.shown(fields[field]), offers)
+            check_app_offers(
+                f"deploy: {field}", interface, world.format_token(fields[field]), offers
+            )
     for field, expected_class in app.plain.apps.items():
         if app.outline.apps[field] == MINTER:  # the deploy makes it
             continue
@@ -139,7 +141,7 @@ def check_app_fields(world: World, app: Deployed, fields: Mapping[str, int]) -> 
         other = _find_callee(world, fields[field])
         if other is None:
             raise InvalidInput(
-                f"{label}: got the token {world.shown(fields[field])}, expected an app",
+                f"{label}: got the token {world.format_token(fields[field])}, expected an app",
                 hint=f"deploy a {name} first, and pass the result",
             )
         actual_name = other.app.outline.name
@@ -148,7 +150,7 @@ def check_app_fields(world: World, app: Deployed, fields: Mapping[str, int]) -> 
         ):
             kind = actual_name if actual_name != name else f"{name} with different rules"
             raise InvalidInput(
-                f"{label}: {world.app_name(other.app)} is a {kind}, expected exactly a {name}",
+                f"{label}: {world.get_app_name(other.app)} is a {kind}, expected exactly a {name}",
                 hint=f"deploy a {name} from the current class, or change the type of the field",
             )
 

@@ -157,7 +157,7 @@ class Plan:
                 del error  # its traceback has this frame, and a cycle would wait for the collector
         app.kept_calls.add((name, *map(ne, tx.after[0].fields, state.pool.fields)), tx)
         self.tx: PlainCall = tx
-        self.gets = tx.gets()
+        self.gets = tx.compute_net_amounts()
         self.tokens = (
             state.tokens if tx.moved is None else insert_before_sats(state.tokens, tx.moved.tokens)
         )
@@ -182,10 +182,10 @@ class Plan:
         tokens = self.world.directory.tokens
         yield None, "with carriers", self.gets[-1] - self.carrier
         for index, plan in enumerate((self, *self.called)):
-            numbers = plan.state.tokens[0], *plan.tx.tokens()
-            for number, units in zip(numbers, plan.tx.gets(), strict=True):
+            numbers = plan.state.tokens[0], *plan.tx.list_extra_tokens()
+            for number, units in zip(numbers, plan.tx.compute_net_amounts(), strict=True):
                 yield tokens.get(number), f"caller {index}" if index else SENDER, units
-            for _, number, units in plan.payments():
+            for _, number, units in plan.list_payments():
                 yield tokens.get(number), "payees", units
 
     def _iter_rejected_inputs(self, rejection: Refusal) -> Iterator[int]:
@@ -219,14 +219,14 @@ class Plan:
     @property
     def app_name(self) -> str:
         """The name of the app in this simulation."""
-        return self.world.app_name(self.state.app)
+        return self.world.get_app_name(self.state.app)
 
     @property
     def shares_gained(self) -> int:
         """The units of the app's own token that the sender gets; negative if paid."""
         return self.gets[0]
 
-    def what(self) -> str:
+    def format_call_name(self) -> str:
         """Return the app's name and the action's."""
         return f"{self.app_name} {self.name}"
 
@@ -234,7 +234,7 @@ class Plan:
         state = self.state
         if argument.field:
             other = get_field_app_state(self.world, state, argument.field)
-            name = self.world.app_name(other.app)
+            name = self.world.get_app_name(other.app)
             return other.coins[find_coin_key(other, argument.handles[0], name)].coin
         if argument.are_escrows:
             self.orders = self._resolve_open_orders(argument.handles)
@@ -295,7 +295,7 @@ class Plan:
             closed_coins -= run._deploys  # noqa: SLF001
         self.carrier_sats = CARRIER * closed_coins
         for plan, (owner, token, units) in [
-            (call, payment) for call in plans for payment in call.payments()
+            (call, payment) for call in plans for payment in call.list_payments()
         ]:
             if not owner:
                 raise make_no_owner_error(plan.app_name)
@@ -334,11 +334,11 @@ class Plan:
         new_apps = (call.state.app for call in self.called if call.name == DEPLOY)
         return {str(app.contract.token): app.outline.name for app in new_apps}
 
-    def payments(self) -> list[tuple[int, int, int]]:
+    def list_payments(self) -> list[tuple[int, int, int]]:
         """Return the owner, the token and the units of each payment `to=` somebody."""
         return self.tx.payments(self.state.tokens[0])
 
-    def flows(self) -> list[BalanceChange]:
+    def list_balance_changes(self) -> list[BalanceChange]:
         """Return what each owner gets and pays. Sats that carry tokens reach no balance."""
         tokens = self.tokens
         sender = self.sender
@@ -354,7 +354,7 @@ class Plan:
                 flows.append((owner, SATS_NUMBER, CARRIER))
         return flows
 
-    def balances(self) -> NewBalances:
+    def compute_balances(self) -> NewBalances:
         """Return the balances after this call alone. Raises `InsufficientFunds`."""
         holdings = self.world.balances.get(self.sender)
         balances = []
@@ -366,7 +366,7 @@ class Plan:
                     balances.append((holdings, token, balance))
             else:
                 return balances
-        return compute_balances(self.world, self.flows(), self.what)
+        return compute_balances(self.world, self.list_balance_changes(), self.format_call_name)
 
     def effect(self) -> Effect:
         """Return the change of the app's state. `rows.py` names the columns of its row."""
@@ -382,7 +382,9 @@ class Plan:
             other_gets = dict(zip(self.tokens[extra_tokens], gets[extra_tokens], strict=True))
             gets = [*gets[: extra_tokens.start], gets[-1]]
         held_shares = (
-            state.app.plain.amounts.others(main_utxo) if len(main_utxo.holds) > len(gets) else {}
+            state.app.plain.amounts.get_other_balances(main_utxo)
+            if len(main_utxo.holds) > len(gets)
+            else {}
         )
         if held_shares:
             main_utxo = main_utxo._replace(
@@ -412,10 +414,10 @@ class Plan:
     def iter_argument_leaves(self) -> Iterator[Leaf]:
         """Yield the leaves of the arguments, except those given as numbers by name."""
         app = self.state.app
-        types = app.outline.method(self.name).types
+        types = app.outline.get_method(self.name).types
         for name, argument in zip(app.plain.methods[self.name].types, self.arguments, strict=True):
             if not isinstance(argument, Mapping):
-                yield from types[name].leaves(argument, name)
+                yield from types[name].iter_leaves(argument, name)
 
     _adapter: Plan | None = None
     """For an exchange's trade, the call of the adapter that has passed it on."""
@@ -501,8 +503,8 @@ class _Called(Plan):
         self.height = world.height
         self.arguments, self._are_numbers = [0] * len(tx.arguments), True  # no replay needs them
         self.tx = tx
-        self.tokens = (token, *tx.tokens())
-        self.gets = tx.gets()
+        self.tokens = (token, *tx.list_extra_tokens())
+        self.gets = tx.compute_net_amounts()
         self.taken = [(coin.kind, coin.fields[0]) for coin in tx.guarded_before]
         self._add_other_coins()
 
@@ -518,7 +520,7 @@ def compute_waiting_payments(world: World, calls: Sequence[Plan]) -> dict[bytes,
         if call.tx.collected
     }
     for call in calls:
-        for owner, token, units in call.payments():
+        for owner, token, units in call.list_payments():
             if units and (key := world.directory.apps.get(owner)) in world.apps:
                 before = waiting.get(key, world.apps[key].waiting)
                 waiting[key] = add_pending_payment(before, token, units)

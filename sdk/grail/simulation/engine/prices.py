@@ -30,7 +30,7 @@ def mark_as_standing(prices: SignedPrices) -> dict[str, StandingParts]:
 
 def rewind_prices(world: World, app: Deployed, state_number: int, height: int) -> World:
     """Return the world after an action's block, with the prices that stood at the action."""
-    past = world.at(height + 1)
+    past = world.view_at_height(height + 1)
     if changes := SimulatedPrices(world, app).list_changes():
         past.prices = {}
         SimulatedPrices(past, app).append(0, find_prices_at(changes, state_number, height))

@@ -23,7 +23,7 @@ def classify_plain_call(app: Deployed, action: str, tx: PlainCall) -> CallerPriv
     """Classify a call that has run as plain Python."""
     return classify_call(
         app.outline,
-        app.outline.method(action),
+        app.outline.get_method(action),
         has_note=any(isinstance(value, Note) for value in tx.arguments.values()),
         uses_sender=tx.reads_sender,
         reads_other_key=any(
@@ -35,7 +35,7 @@ def classify_plain_call(app: Deployed, action: str, tx: PlainCall) -> CallerPriv
 
 def vary_secret_arguments(app: Deployed, action: str, arguments: Sequence[Any]) -> list[Any]:
     """Return a call's arguments with other secrets. See `vary_secrets`."""
-    method = app.outline.method(action)
+    method = app.outline.get_method(action)
 
     def vary(name: str, argument: Any) -> Any:
         type_ = method.types[name]

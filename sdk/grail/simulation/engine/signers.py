@@ -13,7 +13,7 @@ def derive_signing_secret(world: World, wallet: str, class_name: str) -> bytes:
     """Return a wallet's secret for a class of apps. Raises `InvalidInput` without the key."""
     if account := world.directory.get_account(wallet):
         # Forked apps store the real public key. A signature still covers the fork's network id.
-        return account.message_secret(class_name)
+        return account.derive_message_secret(class_name)
     return sha256(world.directory.network_id + f"{class_name} {wallet}".encode()).digest()
 
 

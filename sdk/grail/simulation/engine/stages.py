@@ -40,7 +40,7 @@ def find_reach(plan: Plan) -> StepReach:
     calls = plan, *plan.called
     tokens = plan.world.directory.tokens
     return StepReach(
-        plan.what(),
+        plan.format_call_name(),
         frozenset(call.state.app.contract for call in calls),
         frozenset(tokens[token].contract for call in calls for token in call.tx.read_apps),
         deploys=any(call.name == DEPLOY for call in calls),
@@ -66,14 +66,14 @@ def show_after_steps(world: World, plans: Sequence[Plan]) -> World:
     """
     if not plans:
         return world
-    after = world.at(world.height)
+    after = world.view_at_height(world.height)
     after.before_steps = world
     after.apps = dict(world.apps)
     changed_balances: dict[int, dict[int, int]] = {}
     for plan in plans:
         for call in plan, *plan.called:
             after.apps[call.state.app.key] = _compute_state_after(call)
-        for owner, token, units in plan.flows():
+        for owner, token, units in plan.list_balance_changes():
             if owner not in changed_balances:
                 changed_balances[owner] = dict(world.balances.get(owner, {}))
             changed_balances[owner][token] = changed_balances[owner].get(token, 0) + units
@@ -130,8 +130,13 @@ class _StageCommit:
         self._step = step
         self._stage = stage
         self._stage_count = stage_count
-        flows = [flow for plan in plans_so_far for flow in plan.flows() if flow[1] != SATS_NUMBER]
-        self._balances = compute_balances(world, flows, stage[0].what)
+        flows = [
+            flow
+            for plan in plans_so_far
+            for flow in plan.list_balance_changes()
+            if flow[1] != SATS_NUMBER
+        ]
+        self._balances = compute_balances(world, flows, stage[0].format_call_name)
         calls = [call for plan in plans_so_far for call in (plan, *plan.called)]
         self._effects = collect_effects(stage, waiting=compute_waiting_payments(world, calls))
         self._records: Sequence[Effect] | None = None

@@ -474,7 +474,7 @@ class World:
         if "deposits" not in state:  # unnumbered pickles have no zkBTC
             self.deposits, self.tokens = {}, {*self.tokens, self.directory.add_token(ZKBTC)}
 
-    def at(self, height: int) -> World:
+    def view_at_height(self, height: int) -> World:
         """Return a world that keeps this height, and shares all else with this one."""
         clone = World.__new__(World)
         clone.__dict__ = {**self.__dict__, "height": height, "last": ()}
@@ -507,7 +507,7 @@ class World:
             clone.apps[key] = AppState(state.app, state.tokens, state.pool, ())
         return clone
 
-    def state_of(self, app: Deployed) -> AppState:
+    def get_app_state(self, app: Deployed) -> AppState:
         """Return an app's state. Raises `InvalidInput` if it is not deployed here."""
         try:
             return self.apps[app.key]
@@ -533,13 +533,13 @@ class World:
         fork = self.directory.fork
         if fork is not None and key in fork.omitted:
             reason, hint = fork.omitted[key]
-            name = self.shown(contract.token.fe)
+            name = self.format_token(contract.token.fe)
             raise InvalidInput(f"the fork cannot run {name}: {reason}", hint=hint)
         return self.apps.get(key)
 
     def token(self, which: Any) -> int:
         """Return the number of a token of this world, given in any form. Raises `InvalidInput`."""
-        token = self.labels.token(which)
+        token = self.labels.resolve_token(which)
         if token.fe not in self.tokens:
             raise InvalidInput(
                 f"{token.name or token} is not a token of this simulation: nothing was paid",
@@ -547,20 +547,24 @@ class World:
             )
         return token.fe
 
-    def shown(self, token: int) -> str:
+    def format_token(self, token: int) -> str:
         """Return the name of a token, or else its id. No two tokens have the same text."""
-        return "sats" if token == SATS_NUMBER else self.labels.show(self.directory.tokens[token])
+        return (
+            "sats"
+            if token == SATS_NUMBER
+            else self.labels.format_token(self.directory.tokens[token])
+        )
 
-    def denomination(self, token: int) -> Denomination:
-        """Return a token's name as `shown` gives it, with its decimals."""
-        return self.labels.denominations.of(self.shown(token))
+    def get_denomination(self, token: int) -> Denomination:
+        """Return a token's name as `format_token` gives it, with its decimals."""
+        return self.labels.denominations.get_denomination(self.format_token(token))
 
     def read_units(self, value: object, token: int) -> int:
         """Read a user's amount of a token, or of sats. Raises `InvalidInput`."""
         asset = self.directory.tokens.get(token)
         units = convert_amount(self.labels, value, asset)
         try:
-            return read_integer(units, get_short_unit_label(self.denomination(token)))
+            return read_integer(units, get_short_unit_label(self.get_denomination(token)))
         except InvalidInput as error:  # give the hint that a chain gives
             if not isinstance(error, WrongArguments):
                 error.hint = make_number_hint(
@@ -580,9 +584,9 @@ class World:
         tokens = map(self.directory.tokens.get, numbers)
         return any(token in decimals for token in tokens)
 
-    def app_name(self, app: Deployed) -> str:
+    def get_app_name(self, app: Deployed) -> str:
         """Return the name of an app, or else that of its class, as `AppReader.name` does."""
-        label = self.labels.show(app.contract.token)
+        label = self.labels.format_token(app.contract.token)
         class_name = app.outline.name
         if "/" not in label:
             return label

@@ -34,10 +34,10 @@ def measure_call_loss(plan: Plan, fair_world: World | None = None) -> CallLoss:
     """
     app = plan.state.app
     trial_world = fair_world or plan.world
-    trial_state = plan.state if fair_world is None else fair_world.state_of(app)
+    trial_state = plan.state if fair_world is None else fair_world.get_app_state(app)
     arguments = dict(zip(app.plain.methods[plan.name].types, plan.arguments, strict=True))
     numbers = {name: value for name, value in arguments.items() if type(value) is int}
-    types = app.outline.method(plan.name).types
+    types = app.outline.get_method(plan.name).types
 
     def quote_trade(smaller_amounts: dict[str, int]) -> Mapping[str, int]:
         smaller_numbers = replace_input_leaves(types, numbers, smaller_amounts)
@@ -79,7 +79,7 @@ def _find_deposit_loss(
         return None
     if plan.name not in (rules.declared.add, rules.declared.increase):
         return None
-    method = app.outline.method(plan.name)
+    method = app.outline.get_method(plan.name)
     values = []
     for name in list_required_parameters(method):
         type_, value = method.types[name], arguments[name]

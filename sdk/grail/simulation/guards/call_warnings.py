@@ -44,7 +44,7 @@ def warn_of_large_trade(plan: Plan, slippage: int = 0) -> None:
     for units, reserve in zip(plan.gets, reserves):  # noqa: B905 -- faster
         if units < 0 and -100 * units > reserve:
             if message := measure_call_loss(plan).format_warning(slippage):
-                plan.balances()  # an error comes before a warning
+                plan.compute_balances()  # an error comes before a warning
                 warn(UserWarning(message))
             return
 
@@ -78,7 +78,7 @@ def check_order_limit(world: World, state: AppState, order: Order, written_minim
                     trial = QuotePlan(
                         world, trial_state, name, [escrows], order.owner, show_prints=False
                     )
-                    return views.units([*trial.tx.payouts[0].holds[:-1], 0])
+                    return views.make_gets([*trial.tx.payouts[0].holds[:-1], 0])
                 except Unsatisfied as exc:
                     rejection = exc
         if rejection:
@@ -88,7 +88,7 @@ def check_order_limit(world: World, state: AppState, order: Order, written_minim
     check_order(
         escrow.name,
         fields[limit_index],
-        views.units([*units, 0]),
+        views.make_gets([*units, 0]),
         sats,
         quote_payout,
         tokens=world.labels.denominations,
@@ -98,7 +98,7 @@ def check_order_limit(world: World, state: AppState, order: Order, written_minim
 
 def can_leak_secret(app: Deployed, action: str) -> bool:
     """Whether an action takes a note, a seal or a private value, and so may leak it."""
-    method = app.outline.method(action)
+    method = app.outline.get_method(action)
     return bool(method.private) or any(map(_has_secret, method.types.values()))
 
 
@@ -124,7 +124,7 @@ def _iter_leaks(
     state = plan.state
     if not can_leak_secret(state.app, plan.name):
         return
-    label = plan.what()
+    label = plan.format_call_name()
     note_apps = [value.app for value in user_values if isinstance(value, Note) and value.app]
     secrets = privacy.SecretArguments(state.app.contract, plan.iter_argument_leaves(), note_apps)
     stores_seal = partial(_stores_seal, state)

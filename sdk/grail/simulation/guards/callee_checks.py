@@ -36,7 +36,7 @@ def check_deploy(world: World, app: Deployed, fields: Mapping[str, int]) -> None
 
     app_class: Any = app.plain.rules.app
     caller = _get_caller_facts(app_class, app.as_deployed.summary.code)
-    check_callees(caller, fields, find_callee, world.shown)
+    check_callees(caller, fields, find_callee, world.format_token)
 
 
 @lru_cache(maxsize=64)

@@ -34,11 +34,11 @@ def iter_call_risks(plan: Plan) -> Iterator[Warning]:
         return
 
     def format_payment(token: int, units: int) -> str:
-        return format_amount(units, plan.world.denomination(token))
+        return format_amount(units, plan.world.get_denomination(token))
 
     users = {*collect_numbers(plan.iter_argument_leaves()), plan.sender} - {plan.state.app.owner}
     trials = _SimulatedTrials(plan, users)
-    yield from iter_late_payment_risks(plan.what(), payments, trials, format_payment)
+    yield from iter_late_payment_risks(plan.format_call_name(), payments, trials, format_payment)
 
 
 def _iter_late_payments(plan: Plan) -> Iterator[tuple[int, int, int]]:
@@ -48,7 +48,7 @@ def _iter_late_payments(plan: Plan) -> Iterator[tuple[int, int, int]]:
     for call in plan.called:  # each comes before the calls that it makes
         if call.sender == state.app.owner:
             own_callee = call.state.share_token
-        for owner, token, units in call.payments():
+        for owner, token, units in call.list_payments():
             if owner == state.app.owner:
                 yield own_callee, token, units
 

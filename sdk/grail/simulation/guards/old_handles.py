@@ -21,7 +21,7 @@ _last_notes: WeakKeyDictionary[Deployed, LastNote] = WeakKeyDictionary()
 def explain_outdated(world: World, app: Deployed) -> str:
     """Return why an app's handle is outdated, as a sentence; or an empty string."""
     token = app.directory.tokens[app.contract.token.fe]
-    name = world.shown(token.fe)
+    name = world.format_token(token.fe)
     is_renamed = "/" not in name and name != token.name
     return format_lost_name(token.name) if is_renamed else app.as_deployed.change()
 
@@ -33,7 +33,9 @@ def notify_if_outdated(handle: object, world: World, app: Deployed) -> None:
     if events is not None and reset_checks not in events.callbacks["pre_run_cell"]:
         events.register("pre_run_cell", reset_checks)
     if reason := explain_outdated(world, app):
-        _last_notes[app] = notify_outdated_once(world.app_name(app), reason, _last_notes.get(app))
+        _last_notes[app] = notify_outdated_once(
+            world.get_app_name(app), reason, _last_notes.get(app)
+        )
 
 
 def reset_checks(*_: object) -> None:

@@ -29,25 +29,25 @@ def check_payments_to_apps(plan: Plan) -> None:
     if payments := list(_iter_app_payments(plan)):
         list_arguments = partial(_iter_argument_numbers, plan)
         list_stored = partial(_iter_stored_leaves, plan)
-        check_app_payments(plan.what(), payments, list_arguments, list_stored)
+        check_app_payments(plan.format_call_name(), payments, list_arguments, list_stored)
 
 
 def iter_payment_risks(plan: Plan) -> Iterator[Warning]:
     """Run `iter_adapter_risks` for a call."""
     if any(call.tx.paid for call in plan.called):
-        yield from iter_adapter_risks(plan.what(), _iter_app_payments(plan))
+        yield from iter_adapter_risks(plan.format_call_name(), _iter_app_payments(plan))
 
 
 def _iter_app_payments(plan: Plan) -> Iterator[AppPayment]:
     world = plan.world
     calls = plan, *plan.called
     for call in calls:
-        for owner, token, units in call.payments():
+        for owner, token, units in call.list_payments():
             if (payee := world.apps.get(world.directory.apps.get(owner, b""))) is not None:
                 yield AppPayment(
-                    world.app_name(payee.app),
+                    world.get_app_name(payee.app),
                     owner,
-                    world.denomination(token),
+                    world.get_denomination(token),
                     units,
                     is_acting=any(acting.state.app.key == payee.app.key for acting in calls),
                     can_receive=_can_receive(payee.app),

@@ -136,14 +136,17 @@ class SimulatedChain(DeployedChain):
         # As in the audit, a user has any amount of every token but the app's shares.
         received_shares = state.net_flows.get(sender, self.zero_amounts)[0]
         held_shares = state.world.balances.get(sender, {}).get(self.token, 0)
-        if -tx.gets()[0] > max(received_shares, held_shares) and sender not in self._directory.apps:
+        if (
+            -tx.compute_net_amounts()[0] > max(received_shares, held_shares)
+            and sender not in self._directory.apps
+        ):
             raise StepRejected(f"{step.sender} has too few shares")
         return StepResult(state, {})
 
     def _check_can_try(self, step: StepInput) -> None:
         if "." in step.action:
             raise NotCheckable(f"step.allows cannot call {step.action} of another app")
-        for name, hint in self.types_of(step.action).items():
+        for name, hint in self.get_parameter_types(step.action).items():
             if isinstance(hint, MessageType) or (
                 isinstance(hint, type) and issubclass(hint, Price)
             ):

@@ -78,10 +78,12 @@ def _compute_flows(call: Plan) -> Flows:
     """Return a call's flows as the audit counts them: without the sats that carry coins."""
     tx = call.tx
     flows = defaultdict[int, Counter[int]](Counter)
-    for token, units in zip((call.state.tokens[0], *tx.tokens()), tx.gets(), strict=True):
+    for token, units in zip(
+        (call.state.tokens[0], *tx.list_extra_tokens()), tx.compute_net_amounts(), strict=True
+    ):
         flows[call.sender][token] += units
     for payer in (call, *call.called):
-        for owner, token, units in payer.payments():
+        for owner, token, units in payer.list_payments():
             flows[owner][token] += units
     for order, payout in zip(call.orders.values(), tx.payouts, strict=True):
         for index, token in enumerate(call.state.tokens):
@@ -145,7 +147,7 @@ class SimulatedStep(Step):
         return [
             View(chain, chain.get_coin(state, ref), state.height)
             for ref in _refer_to_coins(coins)
-            if ref.kind == chain.layout.number(kind) and ref not in excluded_refs
+            if ref.kind == chain.layout.get_kind_number(kind) and ref not in excluded_refs
         ]
 
     def has_got(self, who: Owner) -> tuple[int, ...]:

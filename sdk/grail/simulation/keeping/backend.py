@@ -25,11 +25,11 @@ class SimulatedFeed:
         self._simulation = simulation
         self._app = app
         self.id = str(app.contract)
-        self.name = simulation.world.app_name(app)
+        self.name = simulation.world.get_app_name(app)
 
     @property
     def _state(self) -> AppState:
-        return self._simulation.world.state_of(self._app)
+        return self._simulation.world.get_app_state(self._app)
 
     def list_calls_after(self, call: str, height: int, confirmations: int) -> list[tuple[str, int]]:
         """See `Feed.list_calls_after`."""

@@ -42,7 +42,7 @@ class SimulatedAppSource:
         self._world = world
         self._app = app
         self.read_state = read_state
-        self.name = world.app_name(app)
+        self.name = world.get_app_name(app)
         self.docstring = _get_docstring(app)
         self.outdated = explain_outdated(world, app)
         self.contract = app.contract
@@ -52,13 +52,13 @@ class SimulatedAppSource:
 
     @property
     def _state(self) -> AppState:
-        return self._world.state_of(self._app)
+        return self._world.get_app_state(self._app)
 
     def read_positions(self) -> tuple[int, Iterable[CoinView]]:
         """See `AppSource`."""
         state = self._state
         views = Views(self._world, state)
-        coins = (views.coin(position.coin) for position in state.coins.values())
+        coins = (views.make_coin_view(position.coin) for position in state.coins.values())
         escrows = starmap(views.order, state.orders.items())
         return len(state.coins) + len(state.orders), chain(coins, escrows)
 
@@ -89,7 +89,9 @@ def render_simulation_card(world: World) -> Iterator[Html]:
     name = get_freshness(world).network
     yield card.heading(name, card.badge("network"), icon=card.avatar("N"), note=about)
     if fork is not None and fork.omitted:
-        names = (abbreviate_id(world.shown(world.directory.numbers[key])) for key in fork.omitted)
+        names = (
+            abbreviate_id(world.format_token(world.directory.numbers[key])) for key in fork.omitted
+        )
         hint = card.prose("`sim.app(name)` says why.")
         yield card.notice(f"The fork cannot run {format_preview(names)}.", hint)
     yield card.figures(
@@ -98,8 +100,8 @@ def render_simulation_card(world: World) -> Iterator[Html]:
         network_card.render_vault_figure(sum(coin.sats for coin in world.vault)),
     )
     apps = [state.app for state in world.apps.values()]
-    docstrings = {world.app_name(app): _get_docstring(app) for app in apps}
-    yield network_card.render_apps([*map(world.app_name, apps)], docstrings.__getitem__)
+    docstrings = {world.get_app_name(app): _get_docstring(app) for app in apps}
+    yield network_card.render_apps([*map(world.get_app_name, apps)], docstrings.__getitem__)
     tokens = (world.directory.tokens[number] for number in world.tokens)
     yield network_card.render_tokens(world.labels, [t for t in tokens if not world.is_app(t)])
 
@@ -107,7 +109,7 @@ def render_simulation_card(world: World) -> Iterator[Html]:
         owner = world.wallets[wallet]
         held = dict(world.balances.get(owner, {}))
         sats = held.pop(SATS_NUMBER, 0)
-        balance = {world.shown(token): units for token, units in held.items() if units}
+        balance = {world.format_token(token): units for token, units in held.items() if units}
         return balance if world.directory.has_unknown_sats(owner) else {**balance, "sats": sats}
 
     yield network_card.render_wallets(world.labels, list(world.wallets), read_balance)

@@ -84,7 +84,7 @@ def read_logged_call(state: AppState, index: int) -> LoggedCall:
     gets = rest[field_count + token_count : field_count + 2 * token_count]
     arguments = rest[field_count + 2 * token_count :]
     main_utxo = main_utxo._replace(
-        holds=state.app.plain.amounts.holding(main_utxo, journal.held_shares)
+        holds=state.app.plain.amounts.build_holds(main_utxo, journal.held_shares)
     )
     count = len(state.app.plain.methods[action].types)
     all_gets = insert_before_sats(gets, journal.other_gets.values())
@@ -125,7 +125,7 @@ def list_receipts(world: World, *, is_funded: bool) -> Receipts:
         state = world.apps[key]
         row = state.log[action_counts[key]]
         action_counts[key] += 1
-        label = f"{world.app_name(state.app)} {row[ACTION]}"
+        label = f"{world.get_app_name(state.app)} {row[ACTION]}"
         journal = read_journal(row[JOURNAL])
         if not journal.events:
             return label, ()
@@ -152,7 +152,7 @@ def list_receipts(world: World, *, is_funded: bool) -> Receipts:
             _height, _owner, key, *_ = parts
             app = world.apps[key].app
             assert app.outline.escrow is not None
-            label = f"{world.app_name(app)} {app.outline.escrow.name}"
+            label = f"{world.get_app_name(app)} {app.outline.escrow.name}"
         elif kind != CHEAT and (kind != "wallet" or is_funded):
             label = _RECEIPT_NAMES.get(kind) or kind
         else:
@@ -194,9 +194,9 @@ class LoggedRows:
             height=row.height + 1,
             action=row.action,
             stage=row.stage,
-            state=views.coin(row.pool),
+            state=views.make_coin_view(row.pool),
             sender=None if row.is_sender_hidden else views.owner(row.sender),
-            gets=views.units(row.gets, row.tokens, by_name=True),
+            gets=views.make_gets(row.gets, row.tokens, by_name=True),
             wrote=views.wrote(row.writes),
             _entry_labels=views.label_writes(row.writes),
             events=views.events(row.events, has_decimals=has_decimals),
@@ -257,7 +257,7 @@ class LoggedRows:
         main_utxo = self._state.app.outline.main_utxo
         log = self._state.log
         indexes = range(FIRST_FIELD, FIRST_FIELD + len(main_utxo.fields))
-        fields = main_utxo.shown(
+        fields = main_utxo.format_fields(
             indexes, lambda type_, index: self._decode_column(type_, log.read_column(index))
         )
         return {
@@ -312,7 +312,7 @@ def build_history(
     start = read_since_argument(since, contract, LogBookmark)
     bookmark = LogBookmark(contract, start, log, 0) if isinstance(start, int) else start
     if not log.starts_with(bookmark.log, bookmark.end):
-        raise make_reorg_error(world.app_name(state.app))
+        raise make_reorg_error(world.get_app_name(state.app))
     first = count_actions_up_to(log, bookmark.above, bookmark.end)
     end = (
         count_actions_up_to(log, world.height + 1 - confirmations, first)
@@ -358,9 +358,9 @@ def _make_tracer(world: World, state: AppState) -> CallTraceBuilder:
     def find_denomination(number: int) -> Denomination | None:
         # `name_of` has each token's first name, which one with other decimals may have taken.
         is_known = world.labels.decimals and number in world.directory.tokens
-        return world.denomination(number) if is_known else None
+        return world.get_denomination(number) if is_known else None
 
-    name = world.app_name(state.app)
+    name = world.get_app_name(state.app)
     views = Views(world, state)
     find_token = partial(views.formatter.find_stored_token, views.token)
     name_of = world.directory.name_of

@@ -33,13 +33,13 @@ class StateViews(Views):
 
     def __init__(self, world: World, state: AppState) -> None:
         names = world.copy_names()
-        super().__init__(names, names.state_of(state.app))
+        super().__init__(names, names.get_app_state(state.app))
         self._live_labels = world.labels
         self._classes = state.app.author_classes
         self._token_fields = list_token_field_indexes(state.app)
         self.contract = state.app.contract
         self.slots: list[dict[str, _Slot | list[_Slot]]] = [
-            coin_class.shown(range(len(coin_class.fields)), _Slot)
+            coin_class.format_fields(range(len(coin_class.fields)), _Slot)
             for coin_class in self._outline.coins
         ]
 
@@ -94,7 +94,7 @@ class StateViews(Views):
 
     def decode_holdings(self, coin: Coin) -> Holds:
         """Return what a coin holds. Names that tokens get later work as keys too."""
-        return Holds(self.units(*self.held(coin)), self._live_labels)
+        return Holds(self.make_gets(*self.get_holdings(coin)), self._live_labels)
 
 
 def _make_view_runner(world: World, state: AppState, *, run_before: bool) -> ViewRunner:

@@ -91,7 +91,7 @@ def get_exchange_state(world: World, contract: Contract) -> AppState:
     """Return an app's state. Raises `InvalidInput` for a token, or an app of another network."""
     if (state := world.find_app(contract)) is None:
         if contract.token.fe in world.tokens:
-            raise make_not_an_exchange_error(world.shown(contract.token.fe))
+            raise make_not_an_exchange_error(world.format_token(contract.token.fe))
         raise InvalidInput(f"{contract} is not deployed in this simulation", hint="deploy it here")
     return state
 
@@ -110,7 +110,7 @@ def _collect_referenced_apps(world: World, state: AppState) -> dict[bytes, AppSt
         field_apps = [get_field_app_state(world, current, name) for name in plain.apps]
         value_apps = (
             find_state_by_token(world, token)
-            for token in plain.amounts.named(0, current.pool.fields)
+            for token in plain.amounts.list_named_tokens(0, current.pool.fields)
         )
         for other in (*field_apps, *filter(None, value_apps)):
             if other.app.key not in apps and other is not state:
@@ -153,8 +153,8 @@ def build_market(
     `index` chooses among the pairs of its tokens. `prices` replace the current standing prices.
     """
     if state.app.outline.trades is None:
-        raise make_not_an_exchange_error(world.app_name(state.app))
-    frozen_world = world.at(world.height)
+        raise make_not_an_exchange_error(world.get_app_name(state.app))
+    frozen_world = world.view_at_height(world.height)
     if referenced_apps := _collect_referenced_apps(world, state):
         frozen_world.apps = world.apps | {
             key: _snapshot_state(other) for key, other in referenced_apps.items()
@@ -173,7 +173,7 @@ def _build_pair_market(  # noqa: PLR0917 -- all but the last are bound
     index: int,
 ) -> Quotes:
     app = state.app
-    name = world.app_name(state.app)
+    name = world.get_app_name(state.app)
     pool = state.pool
     pairs, sales, minted_fields, declared = _describe_sales(app)
     directions = pairs[index]
@@ -186,13 +186,13 @@ def _build_pair_market(  # noqa: PLR0917 -- all but the last are bound
     token_indexes = state.tokens.index(token_a), state.tokens.index(token_b)
     if len(pairs) > 1:
         tokens = (pool.fields[sale.field] for sale in sales)
-        names = {world.directory.tokens[token]: world.shown(token) for token in tokens}
+        names = {world.directory.tokens[token]: world.format_token(token) for token in tokens}
         siblings = Siblings(names, partial(_build_pair_market, world, state, sender, uses, prices))
     return Quotes(
         app.contract,
         name,
         (world.directory.tokens[token_a], world.directory.tokens[token_b]),
-        (world.shown(token_a), world.shown(token_b)),
+        (world.format_token(token_a), world.format_token(token_b)),
         (pool.holds[token_indexes[0]], pool.holds[token_indexes[1]]),
         pool.fields[app.plain.main_kind.names.index("shares")],
         partial(_simulate_trade, world, state, sender, prices, index, token_indexes),
@@ -244,7 +244,7 @@ def iter_markets(world: World) -> Iterator[Quotes]:
     """Yield each pair of each exchange."""
     for state in world.apps.values():
         with suppress(InvalidInput):
-            yield from build_market(world, state).each_pair()
+            yield from build_market(world, state).list_pair_markets()
 
 
 def _simulate_trade(  # noqa: PLR0917 -- all but the last two are bound
@@ -267,11 +267,11 @@ def _simulate_trade(  # noqa: PLR0917 -- all but the last two are bound
     plan.trade_prices = prices
     gets = plan.gets
     run = build_run(plan.tx, gets, token_indexes, plan, len(plan.coins) + len(plan.others))
-    if plan.tx.paid and any(owner == sender for owner, _, _ in plan.payments()):
+    if plan.tx.paid and any(owner == sender for owner, _, _ in plan.list_payments()):
         run = run._replace(pays_to_sender=True)
     if not run.gets[1 - side] or len(gets) - gets.count(0) > len(token_indexes):
         other_tokens = (
-            world.denomination(plan.tokens[token_index]).name
+            world.get_denomination(plan.tokens[token_index]).name
             for token_index, amount in enumerate(gets[:-1])
             if amount > 0 and token_index not in token_indexes
         )

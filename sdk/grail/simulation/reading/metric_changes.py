@@ -45,7 +45,7 @@ def capture_changes(plan: Plan) -> LazyChanges:
     reader = SimulatedReader(world, state.app)
     parameters = state.app.plain.methods[plan.name].types
     arguments = dict(zip(parameters, plan.arguments, strict=True))
-    method = state.app.outline.method(plan.name)
+    method = state.app.outline.get_method(plan.name)
     prices = read_call_prices(reader.prices, method, arguments.__getitem__)
     changes_other_apps = plan.called or tx.collected
     context = None if changes_other_apps else freeze_context(build_call_context(world, state))

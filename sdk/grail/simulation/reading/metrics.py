@@ -38,7 +38,7 @@ class SimulatedSource(MetricSource):
         self._world = world
         self._state = state
         reader = SimulatedReader(world, state.app)
-        super().__init__(world.app_name(state.app), reader, make_evaluator(reader, state))
+        super().__init__(world.get_app_name(state.app), reader, make_evaluator(reader, state))
 
     @cached_property
     def views(self) -> Views:
@@ -63,12 +63,12 @@ class SimulatedSource(MetricSource):
 
     def find_coin(self, handle: CoinHandle) -> Coin:
         """Return a coin, as a view method would get it."""
-        name = self._world.app_name(self._state.app)  # a loop's source outlives a new name
+        name = self._world.get_app_name(self._state.app)  # a loop's source outlives a new name
         return self._state.coins[find_coin_key(self._state, handle, name)].coin
 
     def view_coin(self, coin: Coin) -> CoinView:
         """Return a coin as users see it."""
-        return self.views.coin(coin)
+        return self.views.make_coin_view(coin)
 
     def count_shares(self, owner: int) -> int:
         """Return an owner's balance of the app's own token."""
@@ -146,11 +146,11 @@ def open_handle_metrics(get_world: Callable[[], World], app: Deployed) -> Handle
 
     def read[T](function: Callable[[MetricSource], T]) -> T:
         world = get_world()
-        return function(SimulatedSource(world, world.state_of(app)))
+        return function(SimulatedSource(world, world.get_app_state(app)))
 
     def read_for_call[T](function: Callable[[MetricSource], T]) -> T:
         world = get_world()
-        state = world.state_of(app)
+        state = world.get_app_state(app)
         program = state.app.metric_program
         source, program.last_source = program.last_source, None
         if not (isinstance(source, _LoopSource) and source.is_current(world, state)):

@@ -72,20 +72,20 @@ class MarketViews:
     def pool(self, contract: Any) -> PoolView:
         """The present state of an exchange, with its price and quotes. Raises `InvalidInput`."""
         world = self.world
-        state = markets.get_exchange_state(world, world.labels.contract(contract))
+        state = markets.get_exchange_state(world, world.labels.resolve_contract(contract))
         market = markets.build_market(world, state)
         return PoolView.of(market, world.labels, markets.get_builtin_pool_state(world, state))
 
     def prices(self, pool: Any, last: int | None = None) -> Prices:
         """The price of an exchange after each of its actions, or after the `last` ones."""
-        state = markets.get_exchange_state(self.world, self.world.labels.contract(pool))
+        state = markets.get_exchange_state(self.world, self.world.labels.resolve_contract(pool))
         return markets.compute_price_history(self.world, state, read_last_count(last))
 
     def liquidity_chart(
         self, pool: Any, *, prices: Any = None, position: Any = None
     ) -> LiquidityChart:
         """A pool's liquidity by price. It marks the price, and a range or a position."""
-        state = markets.get_exchange_state(self.world, self.world.labels.contract(pool))
+        state = markets.get_exchange_state(self.world, self.world.labels.resolve_contract(pool))
         return run_now(build_liquidity_chart(read_provider(self.world, state), prices, position))
 
     @explain_missing_arguments
@@ -103,19 +103,21 @@ class MarketViews:
         check_ignored_options(options, "route")
         world = self.world
         labels = self.world.labels
-        ends = (labels.token(give), labels.token(take))
+        ends = (labels.resolve_token(give), labels.resolve_token(take))
         size = read_route_size(labels, ends, amount, buy)
         if among is None:
             return find_best_route([*markets.iter_markets(world)], labels, ends, size)
         states = [
             markets.get_exchange_state(world, c) for c in dict.fromkeys(read_pools(labels, among))
         ]
-        pairs = (m for state in states for m in markets.build_market(world, state).each_pair())
+        pairs = (
+            m for state in states for m in markets.build_market(world, state).list_pair_markets()
+        )
         return find_best_route([replace(m, is_declared=True) for m in pairs], labels, ends, size)
 
     def loans(self, bank: Any, *prices: int) -> LoansView:
         """The loans of a lending app, and the price at which each loan is liquidated."""
-        app = self.app(self.world.labels.contract(bank))
+        app = self.app(self.world.labels.resolve_contract(bank))
         state = self.world.apps[get_key(app.contract)]
         future_prices = [read_integer(n, "units") for n in prices]
         fields = app.state.fields

@@ -35,7 +35,7 @@ def summarize_steps(world: World, first: int) -> Iterator[str]:
 
 def _describe_call(world: World, state: AppState, index: int) -> str:
     call = LoggedRows(world, state)[index]
-    app = world.app_name(state.app)
+    app = world.get_app_name(state.app)
     action = f"deployed {app}" if call.action == DEPLOY else f"called {app}.{call.action}"
     return f"{call.sender or 'somebody'} {action}: {format_flow(call.gets, ('paid', 'got'))}"
 
@@ -52,9 +52,9 @@ def _describe_other_step(world: World, step: Row) -> str:
         case "faucet", [sats, *_]:
             return f"the faucet paid {format_amount(sats)} to {wallet}"
         case "issue", [token, units, *_]:
-            return f"{wallet} issued {format_amount(units, world.denomination(token))}"
+            return f"{wallet} issued {format_amount(units, world.get_denomination(token))}"
         case (("payment" | "transfer"), [token, units, payee, *_]):
-            paid = format_amount(units, world.denomination(token))
+            paid = format_amount(units, world.get_denomination(token))
             return f"{wallet} paid {paid} to {get_owner_name(world, payee)}"
         case "deposit", [_, sats, *_]:
             return f"{wallet} deposited {format_amount(sats)}"

@@ -58,7 +58,7 @@ class Views:
     @property
     def name(self) -> str:
         """The app's name."""
-        return self._world.app_name(self._state.app)
+        return self._world.get_app_name(self._state.app)
 
     @property
     def classes(self) -> AuthorClasses:
@@ -72,7 +72,7 @@ class Views:
 
     def format_token_name(self, token: int) -> str:
         """Return a token's name."""
-        return self.name if token == self._state.tokens[0] else self._world.shown(token)
+        return self.name if token == self._state.tokens[0] else self._world.format_token(token)
 
     def make_formatter(self, main_utxo: Coin) -> AmountFormatter:
         """Return the formatter of the app's amounts, for a state of its main UTXO."""
@@ -113,7 +113,7 @@ class Views:
         if adapter is None or (exchange := read_adapted_exchange(adapter)) is None:
             return None
         tokens = world.directory.tokens
-        name = TokenName(world.shown(exchange), tokens[exchange])
+        name = TokenName(world.format_token(exchange), tokens[exchange])
         return AdaptedExchange.from_exchange(name, tokens[number], is_verified=True)
 
     def value(self, type_: str, number: int) -> Any:
@@ -132,7 +132,7 @@ class Views:
         type_name = type_ if isinstance(type_, str) else get_stored_type_name(type_)
         return parse_result_type(type_name).to_python(number, self)
 
-    def units(
+    def make_gets(
         self, holds: Sequence[int], tokens: Sequence[int] = (), *, by_name: bool = False
     ) -> Gets:
         """As `label_amounts`, but the tokens themselves work as keys too."""
@@ -151,7 +151,7 @@ class Views:
             amounts.sort(key=lambda item: (item[0] == "sats", item[0]))
         return dict(amounts)
 
-    def held(self, coin: Coin) -> tuple[Sequence[int], Sequence[int]]:
+    def get_holdings(self, coin: Coin) -> tuple[Sequence[int], Sequence[int]]:
         """Return what a coin holds, and the token of each amount."""
         if len(coin.holds) == len(self._state.tokens):
             return coin.holds, self._state.tokens
@@ -161,7 +161,7 @@ class Views:
     def named(self, units: Mapping[str, int]) -> Gets:
         """Return amounts in which an unnamed app's own token can also be looked up by its id."""
         labels = self._world.labels
-        own_token = self._world.shown(self._state.tokens[0])
+        own_token = self._world.format_token(self._state.tokens[0])
         return (
             Renamed(units, own_token, self.name, labels)
             if "/" in own_token
@@ -180,26 +180,32 @@ class Views:
                 *map(sum, zip(total.get(owner, [0] * len(amounts)), amounts, strict=True))
             ]
         return ByOwner(
-            {self.owner(owner): self.units(sums, tokens) for owner, sums in total.items()}
+            {self.owner(owner): self.make_gets(sums, tokens) for owner, sums in total.items()}
         )
 
     def fields(self, kind: int, numbers: Sequence[int]) -> dict[str, Any]:
         """Return a coin's fields by name. The items of a list are one list."""
-        return self._outline.coins[kind].shown(numbers, lambda type_, n: type_.to_python(n, self))
+        return self._outline.coins[kind].format_fields(
+            numbers, lambda type_, n: type_.to_python(n, self)
+        )
 
-    def coin(self, coin: Coin, seen: Position | None = None) -> CoinView:
+    def make_coin_view(self, coin: Coin, seen: Position | None = None) -> CoinView:
         """Return the view of the main UTXO, or of a guarded coin."""
         fields = self.fields(coin.kind, coin.fields)
         serial = coin.fields[0] if coin.kind else 0
         handle = CoinHandle(coin.kind, serial, self._state.app.contract, cast(Any, seen))
         name = self._outline.coins[coin.kind].name if coin.kind else self.name
         return CoinView(  # type: ignore[call-arg]  # mypy misses the InitVar
-            name, fields, self.units(*self.held(coin)), handle, _formatter=self.formatter
+            name,
+            fields,
+            self.make_gets(*self.get_holdings(coin)),
+            handle,
+            _formatter=self.formatter,
         )
 
     def pool(self, main_utxo: Coin, maps: Sequence[Content]) -> CoinView:
         """Return the view of the main UTXO, with the app's maps as fields."""
-        view = self.coin(main_utxo)
+        view = self.make_coin_view(main_utxo)
         if not maps:
             return view
         return replace(view, fields={**view.fields, **self.view_maps(maps)})
@@ -239,7 +245,7 @@ class Views:
             self._plain.run, main_utxo=main_utxo, maps=maps, height=height, around=context
         )
         for position in coins:
-            view = self.coin(
+            view = self.make_coin_view(
                 position.coin, Position(cast(Any, None), position.birth) if follow else position
             )
             fields = dict(view.fields)
@@ -276,7 +282,7 @@ class Views:
         return CoinView(  # type: ignore[call-arg]  # mypy misses the InitVar
             escrow.name,
             merge_with_app_fields(first, terms, last),
-            self.units(order.coin.holds),
+            self.make_gets(order.coin.holds),
             outpoint,
             _formatter=self.formatter,
         )
@@ -333,7 +339,7 @@ class Views:
 def get_owner_name(world: World, number: int) -> OwnerName:
     """Return an owner as users see it."""
     if state := world.apps.get(world.directory.apps.get(number, b"")):
-        return OwnerName(world.app_name(state.app), number, "")
+        return OwnerName(world.get_app_name(state.app), number, "")
     name = world.directory.owners.get(number, f"{number:064x}") if number else "nobody"
     has_address = name in world.wallets or name in world.directory.scripts
     return OwnerName(name, number, world.directory.get_address(name) if has_address else "")

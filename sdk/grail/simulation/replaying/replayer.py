@@ -293,7 +293,7 @@ class Replayer:
         wallet = self._translate_owner(issuer)
         minted = self._mints.get(number, {})
         supply += sum(minted.values())
-        decimals = self._world.denomination(number).decimals
+        decimals = self._world.get_denomination(number).decimals
         token = self._create_named(lambda: wallet.issue(supply, name, decimals=decimals)).token
         self._tokens[number] = token
         for owner, units in minted.items():
@@ -357,7 +357,7 @@ class Replayer:
 
     def _get_key_decoder(self, app: Any) -> Show:
         """Return the function with which the network shows a part of a map's key."""
-        decode: Show = app.inner.views(app.inner.now()).part
+        decode: Show = app.inner.make_decoder(app.inner.get_chain_state()).part
         return decode
 
     def _get_order_txid(self, _app: Any, receipt: Any) -> object:
@@ -381,7 +381,7 @@ class Replayer:
             )
             self._oracles[key] = OracleGroup() if is_group else Oracle()
             if key:  # a price that no app has verified has no key
-                self.apps_with_new_oracles.append(self._world.app_name(state.app))
+                self.apps_with_new_oracles.append(self._world.get_app_name(state.app))
         return self._oracles[key]
 
     @cached_property
@@ -512,7 +512,7 @@ class Replayer:
         self._mine_to_height(
             row.height - count_blocks_before_deploy(state.app.outline, self._world)
         )
-        parameters = state.app.outline.method(DEPLOY).parameters
+        parameters = state.app.outline.get_method(DEPLOY).parameters
         main_kind = plain.main_kind
         initial_values = {
             field: self._translate_value(state, get_stored_type_name(type_), number)
@@ -541,7 +541,7 @@ class Replayer:
             initial_values[shape.name] = keys if shape.is_set else [*zip(keys, values, strict=True)]
         app = plain.rules.app(**initial_values | self._translate_arguments(state, row))
         wallet = self._translate_owner(row.sender)
-        decimals = self._world.denomination(state.tokens[0]).decimals
+        decimals = self._world.get_denomination(state.tokens[0]).decimals
         options = {"decimals": decimals} if decimals else {}
         self._apps[state.app.key] = deployed = self._create_named(
             lambda: wallet.deploy(app, name=name, **options)
@@ -574,7 +574,7 @@ class Replayer:
     def _find_children(self, receipt: Any) -> list[Any]:
         """Return the apps that a transaction has deployed."""
         net = self._net
-        tx = net.portal.call(net.session.known, receipt.txid)
+        tx = net.portal.call(net.session.fetch_transaction, receipt.txid)
         tx_spell = spell.parse(tx)
         identity = identity_of(tx.inputs[0].outpoint)
         return [
@@ -618,7 +618,8 @@ class Replayer:
         self._mine_to_height(rows[0].height)
         wallet = self._translate_owner(rows[0].sender)
         label = f"call {len(self.receipts) + 1:,}, " + " and ".join(
-            f"{self._world.app_name(s.app)} {r.action}" for s, r in zip(states, rows, strict=True)
+            f"{self._world.get_app_name(s.app)} {r.action}"
+            for s, r in zip(states, rows, strict=True)
         )
 
         def send_calls() -> Any:
@@ -694,14 +695,14 @@ class Replayer:
             for index, real in enumerate(history):
                 row = read_logged_call(state, index)
                 label = f"{views.name} {row.action}, row {index:,} of its history"
-                main_utxo = views.coin(row.pool)
+                main_utxo = views.make_coin_view(row.pool)
                 self._compare_values(
                     label,
                     "what the sender gets",
                     self._label_amounts(row.gets, row.tokens),
                     self._label_real_amounts(real.gets, row.tokens),
                 )
-                holds, tokens = views.held(row.pool)
+                holds, tokens = views.get_holdings(row.pool)
                 sides = (
                     self._label_amounts(holds, tokens),
                     self._label_real_amounts(real.state.holds, tokens),
@@ -730,8 +731,10 @@ class Replayer:
             earlier = {ZKBTC.fe: self._earlier_zkbtc.get(wallet.script, 0)}
             for number, token in self._tokens.items():
                 if number != SATS_NUMBER and number not in self._unchecked_tokens:
-                    units = {world.shown(number): simulated.get(number, 0)}
-                    real_units = {world.shown(number): real.units(token) - earlier.get(number, 0)}
+                    units = {world.format_token(number): simulated.get(number, 0)}
+                    real_units = {
+                        world.format_token(number): real.units(token) - earlier.get(number, 0)
+                    }
                     self._compare_values(label, f"what {name} holds", units, real_units)
         for key, app in self._apps.items():
             state = world.apps[key]
@@ -747,13 +750,13 @@ class Replayer:
             self._compare_values(label, f"the number of positions of {views.name}", *counts)
             real_coins = {(coin.what, coin.fields.get("serial")): coin for coin in positions}
             for position in state.coins.values():
-                coin = views.coin(position.coin)
+                coin = views.make_coin_view(position.coin)
                 part = f"{coin.what} {coin.serial} of {views.name}"
                 self._compare_values(
                     label, f"that {part} exists", True, (coin.what, coin.serial) in real_coins
                 )
                 real_coin = real_coins[coin.what, coin.serial]
-                holds, tokens = views.held(position.coin)
+                holds, tokens = views.get_holdings(position.coin)
                 sides = (
                     self._label_amounts(holds, tokens),
                     self._label_real_amounts(real_coin.holds, tokens),
@@ -788,12 +791,12 @@ class Replayer:
         self._compare_values(label, f"what it writes to {name}", *written)
 
     def _label_amounts(self, holds: Sequence[int], tokens: Sequence[int]) -> dict[str, int]:
-        return {self._world.shown(t): n for t, n in zip(tokens, holds, strict=True) if n}
+        return {self._world.format_token(t): n for t, n in zip(tokens, holds, strict=True) if n}
 
     def _label_real_amounts(
         self, units: Mapping[Any, int], tokens: Sequence[int]
     ) -> dict[str, int]:
-        names = [self._get_labels().show(self._tokens[token]) for token in tokens[:-1]]
+        names = [self._get_labels().format_token(self._tokens[token]) for token in tokens[:-1]]
         return self._label_amounts([units.get(name, 0) for name in (*names, "sats")], tokens)
 
     def _compare_values(self, label: str, part: str, simulated: Any, real: Any) -> None:

@@ -32,12 +32,12 @@ def describe_round_trip_mismatch(fee: StatedFee, venue: Venue, side: int, units:
     """Say if a trade and its reversal lose much more or less than their stated fees; else ""."""
     market_before = venue.market
     venue = venue.copy()
-    if (forward := venue.market.tried(side, units)) is None:
+    if (forward := venue.market.try_sell(side, units)) is None:
         return ""
     net_share = _compute_share_after_fee(compute_stated_fee(fee, venue, side, forward), forward)
     venue.execute_trade(side, forward)
     if (
-        reverse := venue.market.tried(1 - side, forward.taken)
+        reverse := venue.market.try_sell(1 - side, forward.taken)
     ) is None or reverse.paid != forward.taken:
         return ""
     stated_loss = 1 - net_share * _compute_share_after_fee(
@@ -48,7 +48,7 @@ def describe_round_trip_mismatch(fee: StatedFee, venue: Venue, side: int, units:
     if actual_loss >= 0 and excess <= actual_loss * 0.02:
         return ""  # the usual case needs no rates, which take several trial trades each
     # A fee is worth more or less on the way back, by as much as the trade has moved the price.
-    min_rate, max_rate = sorted((market_before.rate(side), venue.market.rate(side)))
+    min_rate, max_rate = sorted((market_before.compute_rate(side), venue.market.compute_rate(side)))
     price_move = max_rate / min_rate - 1 if min_rate else 1
     if excess <= actual_loss * (0.02 + price_move):
         return ""
@@ -62,7 +62,7 @@ def describe_product_fee_mismatch(fee: StatedFee, venue: Venue) -> str:
     """Return a warning if a constant product takes another fee than it states, or else ""."""
     market = venue.market
     for side, share in enumerate(_fit_constant_product_fees(market, on_output=fee.on_output) or ()):
-        if (fill := market.tried(side, market.reserves[side] >> 3)) is not None:
+        if (fill := market.try_sell(side, market.reserves[side] >> 3)) is not None:
             stated_share = 1 - _compute_share_after_fee(
                 compute_stated_fee(fee, venue, side, fill), fill
             )
@@ -130,8 +130,8 @@ class MeasuredFee:
         for fraction in (1e-3, 1e-4, 1e-5):
             for side in (0, 1):
                 trial = venue.copy()
-                if (fill := trial.market.tried(side, int(fraction * sizes[side]))) is not None:
-                    rate = float(trial.market.rate(side))
+                if (fill := trial.market.try_sell(side, int(fraction * sizes[side]))) is not None:
+                    rate = float(trial.market.compute_rate(side))
                     self._confirm_fee_by_reversal(trial, trial.execute_trade(side, fill), rate)
                 if self._share is not None or self.unknown_reason:
                     return
@@ -195,7 +195,7 @@ class MeasuredFee:
     def _confirm_fee_by_reversal(self, venue: Venue, trade: Trade, rate: float) -> float | None:
         fill = trade.quoted
         market_after = venue.market
-        reverse = market_after.tried(1 - trade.side, fill.taken)
+        reverse = market_after.try_sell(1 - trade.side, fill.taken)
         if reverse is None or reverse.paid != fill.taken:
             return None if self._has_changed else self._share
         loss = 1 - math.sqrt(reverse.taken / fill.paid)
@@ -220,12 +220,12 @@ class MeasuredFee:
 
 def _bound_fee_by_reversal(venue: Venue, side: int, units: int) -> tuple[float, float] | None:
     """Make a trade, and return the minimum and the maximum fee that its reversal allows."""
-    if (forward := venue.market.tried(side, units)) is None:
+    if (forward := venue.market.try_sell(side, units)) is None:
         return None
-    opposite = venue.market.tried(1 - side, forward.taken)
+    opposite = venue.market.try_sell(1 - side, forward.taken)
     venue.execute_trade(side, forward)
-    reverse = venue.market.tried(1 - side, forward.taken)
-    repeat = venue.market.tried(side, units)
+    reverse = venue.market.try_sell(1 - side, forward.taken)
+    repeat = venue.market.try_sell(side, units)
     if reverse is None or repeat is None or reverse.paid != forward.taken:
         return None
     loss = 1 - math.sqrt(reverse.taken / forward.paid)
@@ -274,7 +274,7 @@ def _fit_constant_product_fees(market: Quotes, *, on_output: bool) -> tuple[floa
         return None if market.fee is None or on_output else (market.fee, market.fee)
     fees = []
     for side, reserve in enumerate(market.reserves):
-        quotes = (market.tried(side, reserve >> shift) for shift in (1, 3, 6, 10, 13))
+        quotes = (market.try_sell(side, reserve >> shift) for shift in (1, 3, 6, 10, 13))
         fills = {fill.paid: fill for fill in quotes if fill is not None}
         limits = [
             _bound_implied_fee(market.reserves, side, f, on_output=on_output)
@@ -296,7 +296,10 @@ def _has_asymmetric_fee(market: Quotes, size: float) -> bool:
     a, b = market.reserves
     if not (a and b):
         return False
-    net_bps: list[Any] = [market.rate(0) * a / b * 10_000, market.rate(1) * b / a * 10_000]
+    net_bps: list[Any] = [
+        market.compute_rate(0) * a / b * 10_000,
+        market.compute_rate(1) * b / a * 10_000,
+    ]
     # rounding and price impact of a rate
     tolerance = 40_000 / math.sqrt(size) if size < MIN_EXACT_RESERVE else 0
     return abs(net_bps[0] - net_bps[1]) > tolerance and all(

@@ -49,7 +49,7 @@ def describe_other_holdings(venue: Venue) -> str:
 def _execute_large_trade(venue: Venue, side: int, max_units: int) -> None:
     """Sell `max_units`, or else the first of an eighth, a 64th and so on that the app accepts."""
     for shift in range(0, 16, 3):
-        if (fill := venue.market.tried(side, max_units >> shift)) is not None:
+        if (fill := venue.market.try_sell(side, max_units >> shift)) is not None:
             venue.execute_trade(side, fill)
             return
 
@@ -63,7 +63,7 @@ def _has_untradable_remainder(venue: Venue, side: int) -> bool:
     previous_drop = 0
     for _ in range(MAX_DRAINING_TRADES):
         reserves = venue.market.reserves
-        fill = venue.market.tried(side, reserves[side])
+        fill = venue.market.try_sell(side, reserves[side])
         if fill is None or fill.paid < fill.offered:
             return False
         venue.execute_trade(side, fill)
@@ -101,7 +101,7 @@ def _pays_without_changing_quotes(
 
     def quote_outputs() -> list[int]:
         """Return the outputs of small trades in both directions."""
-        fills = (venue.market.tried(side, reserves[side] // 1_024) for side in (0, 1))
+        fills = (venue.market.try_sell(side, reserves[side] // 1_024) for side in (0, 1))
         return [fill.taken if fill else 0 for fill in fills]
 
     try:

@@ -48,7 +48,7 @@ class Point(Provable):
             except InvalidInput:
                 raise_unsatisfied(message, {"x": point.x.value, "y": point.y.value})
             return point
-        with circuit.statement(message, x=point.x, y=point.y):
+        with circuit.open_statement(message, x=point.x, y=point.y):
             x2, y2 = point.x * point.x, point.y * point.y
             (D * x2 * y2).assert_equal(A * x2 + y2 - 1)
         return point
@@ -176,6 +176,8 @@ def _divide_fields(numerator: Field, denominator: Field) -> Field:
         return numerator * invert_field_element(denominator.value)
     circuit = get_circuit(numerator, denominator)
     quotient = circuit.hint(Op.DIV, numerator, denominator)
-    with circuit.statement("is not the sum of the two points", above=numerator, below=denominator):
+    with circuit.open_statement(
+        "is not the sum of the two points", above=numerator, below=denominator
+    ):
         circuit.enforce(denominator, quotient, numerator)
     return quotient

@@ -37,7 +37,7 @@ def assert_signed(key: Point, message: Field | int, r8: Point, s: Field | int) -
     if circuit is None:
         _constrain_signature(key, message_field, r8, scalar)
         return
-    with circuit.statement("the signature does not verify", key=key.x, signed=message_field):
+    with circuit.open_statement("the signature does not verify", key=key.x, signed=message_field):
         _constrain_signature(key, message_field, r8, scalar)
 
 

@@ -242,7 +242,11 @@ def _require_in_range(
 def _group_as_statement(*values: Value) -> AbstractContextManager[None]:
     """Join steps that cannot fail. A description lists each statement with its operands."""
     circuit = find_circuit(*(value for value in values if isinstance(value, Field)))
-    return nullcontext() if circuit is None else circuit.statement("is not the fixed-point result")
+    return (
+        nullcontext()
+        if circuit is None
+        else circuit.open_statement("is not the fixed-point result")
+    )
 
 
 def _split_into_bits(value: Value, width: int) -> int | Bits:
@@ -255,7 +259,9 @@ def _split_into_bits(value: Value, width: int) -> int | Bits:
 
 def _extract_bits(bits: int | Bits, start: int, stop: int = 253) -> Value:
     """Return the integer in the bits from `start` up to `stop`."""
-    return (bits & (1 << stop) - 1) >> start if isinstance(bits, int) else bits.number(start, stop)
+    return (
+        (bits & (1 << stop) - 1) >> start if isinstance(bits, int) else bits.to_number(start, stop)
+    )
 
 
 def _shift_right_signed(value: Value, width: int, shift: int) -> Value:

@@ -30,8 +30,8 @@ MAX_BITS = 252
 class UInt(Provable):
     """An integer between 0 and `bound`, whose value is known only when a proof is made.
 
-    `UInt.checked` proves the bound immediately. `UInt.awaiting` proves it when the bound is first
-    needed. A test for equality does not need the bound.
+    `UInt.checked` proves the bound immediately. `UInt.from_unchecked_field` proves it when the
+    bound is first needed. A test for equality does not need the bound.
     """
 
     __slots__ = ("_awaits", "_raw", "bound")
@@ -58,7 +58,7 @@ class UInt(Provable):
         return cls(field, field.value if field.is_constant else (1 << bits) - 1)
 
     @classmethod
-    def awaiting(cls, field: Field, bits: int) -> UInt:
+    def from_unchecked_field(cls, field: Field, bits: int) -> UInt:
         """Return an integer whose range is proven when a computation or comparison needs it."""
         return cls(field, (1 << bits) - 1, awaits=bits)
 
@@ -74,7 +74,7 @@ class UInt(Provable):
                     self._raw, bits, f"the value does not fit {bits} bits", value=self._raw
                 )
             else:
-                with circuit.typing():
+                with circuit.mark_type_checks():
                     _assert_fits_bits(
                         self._raw, bits, f"the value does not fit {bits} bits", value=self._raw
                     )
@@ -240,7 +240,7 @@ def less(left: UInt | int, right: UInt | int) -> Bool:
     bits = max(a.bits, b.bits)
     shifted = difference + (1 << bits)
     circuit = get_circuit(a.field, b.field)
-    with circuit.statement("a comparison has one answer", left=a.field, right=b.field):
+    with circuit.open_statement("a comparison has one answer", left=a.field, right=b.field):
         answer = ~decompose(shifted, bits + 1)[bits]
         circuit.compared(answer.field)
     if a.field.name and b.field.name:
@@ -276,7 +276,7 @@ def divide(left: UInt | int, right: UInt | int) -> tuple[UInt, UInt]:
         return UInt.constant(quotient), UInt.constant(remainder)
     _check_bound((1 << a.bits) * (1 << b.bits), "quotient times divisor")
     circuit = get_circuit(a.field, b.field)
-    with circuit.statement(message, dividend=a.field, divisor=b.field):
+    with circuit.open_statement(message, dividend=a.field, divisor=b.field):
         q = circuit.hint(Op.IDIV, a.field, b.field, name=name_of(a.field, "//", b.field))
         r = circuit.hint(Op.IMOD, a.field, b.field, name=name_of(a.field, "%", b.field))
         quotient_, remainder_ = UInt.checked(q, a.bits), UInt.checked(r, b.bits)
@@ -292,7 +292,7 @@ def square_root(value: UInt | int) -> UInt:
         return UInt.constant(isqrt(number.field.value))
     circuit = get_circuit(number.field)
     bits = (number.bits + 1) // 2
-    with circuit.statement("is not the whole part of the square root", value=number.field):
+    with circuit.open_statement("is not the whole part of the square root", value=number.field):
         root = UInt.checked(circuit.hint(Op.ISQRT, number.field), bits)
         square = root * root
         square.assert_at_most(number)
@@ -307,7 +307,7 @@ def _assert_fits_bits(value: Field, bits: int, message: str, /, **operands: Fiel
                 message, {role: f.value for role, f in operands.items() if f.is_constant}
             )
         return
-    with get_circuit(value).statement(message, **operands):
+    with get_circuit(value).open_statement(message, **operands):
         decompose(value, bits)
 
 

@@ -62,7 +62,7 @@ def assert_member(
             expected_root, "the path ends at another root"
         )
         return
-    with circuit.statement(
+    with circuit.open_statement(
         "the path ends at another root", value=as_field(value), root=expected_root
     ):
         merkle_root(value, siblings, rights).assert_equal(expected_root)

@@ -43,7 +43,7 @@ def poseidon(inputs: Sequence[Field | int]) -> Field:
         return Field.constant(digest) if circuit is None else Field({ONE: digest})
     assert circuit is not None  # only constants have no circuit
     _, _, constants, _ = reference.constants(len(fields) + 1)
-    with circuit.statement("is not the Poseidon hash of its inputs"):
+    with circuit.open_statement("is not the Poseidon hash of its inputs"):
         constant_bases: list[int | None] = []
         wires = []
         for field, constant in zip([Field.constant(0), *fields], constants, strict=False):
@@ -86,7 +86,7 @@ def _build_second_round(constant_bases: tuple[int | None, ...], offsets: tuple[i
     powers = [
         inputs.pop(0) if x is None else _raise_to_fifth(Field.constant(x)) for x in constant_bases
     ]
-    with circuit.statement(""):
+    with circuit.open_statement(""):
         outputs = _apply_sboxes(_apply_mds_matrix(mds, powers), 1)
     return Gadget(f"Poseidon, round 1: {constant_bases} {offsets}", outputs, offsets[-1] + 1)
 
@@ -103,7 +103,7 @@ def _build_later_rounds(t: int) -> Gadget:
     functions = native.poseidon_functions(t)
     # each fifth power takes three wires
     circuit, powers = _create_gadget_circuit(range(0, 3 * t, 3))
-    with circuit.statement(""):
+    with circuit.open_statement(""):
         for round_index in range(2, half):
             powers = _apply_sboxes(_apply_mds_matrix(mds, powers), round_index)
         # the outputs of the last full round, then one for each partial round

@@ -45,7 +45,7 @@ def sha256(message: Sequence[Field | bytes]) -> tuple[Field, Field]:
         return high, low
     gadget = _build_gadget(shape)
     secret = any(part.secret for part in variable_parts)
-    with circuit.statement(WRONG_HASH_MESSAGE):
+    with circuit.open_statement(WRONG_HASH_MESSAGE):
         for part in variable_parts:  # the gadget reads the last wires
             circuit.multiply(part, Field.constant(1) if circuit.guard is None else circuit.guard)
         shift = circuit.apply(gadget)
@@ -58,7 +58,7 @@ def _build_gadget(shape: tuple[bytes | None, ...]) -> Gadget:
     """Record the hash of a message. None stands for 16 bytes that are an input."""
     circuit = Circuit()
     inputs = [circuit.private(str(index)) for index in range(shape.count(None))]
-    with circuit.statement(""):
+    with circuit.open_statement(""):
         rounds, remaining_inputs, bits = _Rounds(circuit), iter(inputs), list[Terms]()
         for part in shape:
             bits += (

@@ -46,7 +46,12 @@ class SInt(Provable):
         half = 1 << bits - 1
         if field.is_constant:
             return cls.constant(UInt.checked(field, bits).bound - half)
-        return cls((field - half).named(field.name), -half, half - 1, UInt.awaiting(field, bits))
+        return cls(
+            (field - half).named(field.name),
+            -half,
+            half - 1,
+            UInt.from_unchecked_field(field, bits),
+        )
 
     @property
     def field(self) -> Field:

@@ -32,9 +32,9 @@ _ONE = UInt.constant(1)
 
 
 def open_statement(message: str, **operands: Field) -> AbstractContextManager[None]:
-    """As `Circuit.statement`, but the operands may all be constants."""
+    """As `Circuit.open_statement`, but the operands may all be constants."""
     circuit = find_circuit(*operands.values())
-    return nullcontext() if circuit is None else circuit.statement(message, **operands)
+    return nullcontext() if circuit is None else circuit.open_statement(message, **operands)
 
 
 def narrow_to_bits(value: Field, bits: int, message: str, /, **operands: Field) -> UInt:
@@ -94,7 +94,7 @@ def mul_div(a: UInt, b: UInt, c: UInt) -> tuple[UInt, UInt]:
     max_quotient = min(MAX_UINT, a.bound * b.bound // (c.bound if divisor.is_constant else 1))
     circuit = find_circuit(x, y, divisor)
     assert circuit is not None
-    with circuit.statement(TOO_LARGE, left=x, right=y, divisor=divisor):
+    with circuit.open_statement(TOO_LARGE, left=x, right=y, divisor=divisor):
         product = x * y
         fits = a.bound * b.bound <= MAX_UINT
         remainder_wire = (
@@ -130,7 +130,9 @@ def _make_checked_constant(value: int) -> UInt:
 def _split_into_limbs(number: UInt) -> list[Field]:
     """Return a number's limbs, lowest first. This proves that it has at most `number.bits` bits."""
     bits = decompose(number.field, number.bits)
-    return [bits.number(offset, offset + LIMB_BITS) for offset in range(0, number.bits, LIMB_BITS)]
+    return [
+        bits.to_number(offset, offset + LIMB_BITS) for offset in range(0, number.bits, LIMB_BITS)
+    ]
 
 
 def _assert_same_low_bits(

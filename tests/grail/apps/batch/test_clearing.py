@@ -42,11 +42,11 @@ offers = st.builds(
 @settings(max_examples=15, deadline=None)
 @given(pool=pools, offered=st.lists(offers, min_size=1, max_size=32))
 def test_every_clearing(pool: Reserves, offered: list[Offer]) -> None:
-    outcome = exchange().method("clear").follow(facts(pool, offered), {})
+    outcome = exchange().get_method("clear").follow(facts(pool, offered), {})
     got = [(a, b) for sats, a, b in payouts(outcome) if sats]
     # the plain twin says the same, so a book shows what owners will get
     assert [a + b for a, b in got] == pool.fill(offered)
-    a, b = (outcome.value(terms) for _, terms in outcome.way.coins[0].units[1:])
+    a, b = (outcome.evaluate_terms(terms) for _, terms in outcome.way.coins[0].units[1:])
     assert a + sum(x for x, _ in got) == pool.a + sum(o.a for o in offered)
     assert b + sum(y for _, y in got) == pool.b + sum(o.b for o in offered)
     assert a * b >= pool.a * pool.b
@@ -71,7 +71,7 @@ TWO = [Offer(1_000, 0, 1_800), Offer(0, 3_000, 1_400)]
 @pytest.mark.parametrize("altered", [(0, "b", -1), (0, "b", 1), (1, "a", -1), (0, "sats", -1)])
 def test_who_clears_pays_no_owner_a_unit_more_or_less(altered: tuple[int, str, int]) -> None:
     given = facts(POOL, TWO)
-    outcome = exchange().method("clear").follow(given, {})
+    outcome = exchange().get_method("clear").follow(given, {})
     with pytest.raises(Unsatisfied, match="to an owner"):
         prove(exchange(), outcome, given, altered=altered)
 
@@ -86,7 +86,7 @@ def test_who_clears_pays_no_owner_a_unit_more_or_less(altered: tuple[int, str, i
 )
 def test_an_order_that_cannot_be_filled_stays(offer: Offer, said: str) -> None:
     with pytest.raises(Unsatisfied, match=said):
-        exchange().method("clear").follow(facts(POOL, [offer]), {})
+        exchange().get_method("clear").follow(facts(POOL, [offer]), {})
 
 
 @settings(max_examples=sample_size(40), deadline=None)

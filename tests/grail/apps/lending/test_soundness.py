@@ -73,7 +73,7 @@ ACTIONS = ("supply", "withdraw", "borrow", "repay", "repay_part", "add_collatera
 
 @pytest.mark.parametrize("name", [*ACTIONS, "liquidate", "liquidate_part"])
 def test_Z1_only_what_the_method_computes_can_be_proven(lending: Description, name: str) -> None:
-    r, method = random.Random(name), lending.method(name)
+    r, method = random.Random(name), lending.get_method(name)
     agreed = refused = 0
     for _ in range(12):
         facts = world(lending, r)
@@ -106,7 +106,7 @@ def test_Z1_only_what_the_method_computes_can_be_proven(lending: Description, na
 @pytest.mark.parametrize("name", ["supply", "borrow", "liquidate"])
 def test_Z1_another_state_before_gives_another_one_after(lending: Description, name: str) -> None:
     """Unless the method itself computes the same of both, as where a division rounds."""
-    r, method = random.Random(name), lending.method(name)
+    r, method = random.Random(name), lending.get_method(name)
     while True:
         facts = world(lending, r)
         private = given(name, facts, r)
@@ -143,6 +143,6 @@ def test_Z1_no_wire_is_free(lending: Description) -> None:
         facts = world(lending, r)
         private = given(name, facts, r)
         circuit = lending.compiled.circuits[name]
-        ordered = after(lending, lending.method(name).follow(facts, private), facts)
+        ordered = after(lending, lending.get_method(name).follow(facts, private), facts)
         traced = circuit._files.traced
         assert not traced.circuit.free_signals(traced.inputs(bytes(32), ordered, private)), name

@@ -52,13 +52,13 @@ def left(state: PoolState, action: str, **private: int) -> PoolState:
     app = described(Pool)
     fields = {"asset_a": 1, "asset_b": 2, "fee": state.fee, "last_block": 5, "opened": 0}
     facts = facts_of(app, {**fields, "shares": state.lp - LOCKED}, (state.a, state.b))
-    outcome = app.method(action).follow(facts, private)
+    outcome = app.get_method(action).follow(facts, private)
     facts |= {Fact(Name.SUPPLY, (0, "t")): 1 << 61}
     facts |= {Fact(Name.SUPPLY, (1, "t")): (1 << 61) + outcome.minted}
     prove(app, outcome, facts, private)
     pool = outcome.way.coins[0]
-    a, b = (outcome.value(terms) for _, terms in pool.units[1:])
-    return replace(state, a=a, b=b, lp=outcome.value(pool.fields[1]) + LOCKED)
+    a, b = (outcome.evaluate_terms(terms) for _, terms in pool.units[1:])
+    return replace(state, a=a, b=b, lp=outcome.evaluate_terms(pool.fields[1]) + LOCKED)
 
 
 def possible(quote: Callable[[], object]) -> None:
@@ -147,7 +147,7 @@ def test_Z2_the_side_is_a_boolean(side: int) -> None:
     app, private = described(Pool), {"amount": 10_000, "a_to_b": 1}
     fields = {"asset_a": 1, "asset_b": 2, "fee": 30, "last_block": 5, "opened": 0, "shares": 10**6}
     facts = facts_of(app, fields, (STATE.a, STATE.b))
-    ordered = transaction(app, app.method("swap").follow(facts, private), facts)
+    ordered = transaction(app, app.get_method("swap").follow(facts, private), facts)
     app.compiled.check("swap", DIGEST, ordered, private)
     with pytest.raises(Unsatisfied):
         app.compiled.check("swap", DIGEST, ordered, {**private, "a_to_b": side})

@@ -21,21 +21,23 @@ from grail.protocol.charms.fact_list import OUT, Fact, Name
 def after(outcome: Outcome) -> tuple[int, int, int]:
     """Both reserves and all shares, as the method leaves them."""
     pool = outcome.way.coins[0]
-    a, b = (outcome.value(terms) for _, terms in pool.units[1:])
-    return a, b, outcome.value(pool.fields[1]) + LOCKED
+    a, b = (outcome.evaluate_terms(terms) for _, terms in pool.units[1:])
+    return a, b, outcome.evaluate_terms(pool.fields[1]) + LOCKED
 
 
 def test_who_opens_a_pool_gets_the_root_of_its_product_less_the_locked_shares() -> None:
     given_ = {Fact(Name.STATE, (OUT, 0, 0, 3 + i)): value for i, value in enumerate((1, 2, 30))}
     given_ |= {Fact(Name.HEIGHT, ()): 5, Fact(Name.FRESH, ()): 1}
-    outcome = described(Pool).method("deploy").follow(given_, {"a": 150_000, "b": 600_000_000})
+    outcome = described(Pool).get_method("deploy").follow(given_, {"a": 150_000, "b": 600_000_000})
     shares = isqrt(150_000 * 600_000_000)
     assert after(outcome) == (150_000, 600_000_000, shares)
     assert outcome.minted == shares - LOCKED
     for amounts_, fee, said in (((1_000, 1_000), 30, "no share"), ((9_999, 9_999), 1_001, "10 %")):
         given_[Fact(Name.STATE, (OUT, 0, 0, 5))] = fee
         with pytest.raises(Unsatisfied, match=said):
-            described(Pool).method("deploy").follow(given_, dict(zip("ab", amounts_, strict=True)))
+            described(Pool).get_method("deploy").follow(
+                given_, dict(zip("ab", amounts_, strict=True))
+            )
 
 
 @pytest.mark.parametrize("action", ["add", "remove", "swap"])
@@ -45,7 +47,7 @@ def test_no_fact_of_a_step_can_be_another(action: str) -> None:
     private = {"amount": 10_000, "a_to_b": 1} if action == "swap" else {"shares": 10_000}
     app = described(Pool)
     given_ = facts_of(app, {**fields, "shares": 9_485_832}, (150_000, 600_000_000))
-    outcome = app.method(action).follow(given_, private)
+    outcome = app.get_method(action).follow(given_, private)
     given_ |= {Fact(Name.SUPPLY, (0, "t")): 50_000}
     given_ |= {Fact(Name.SUPPLY, (1, "t")): 50_000 + outcome.minted}
     prove(app, outcome, given_, private)

@@ -50,7 +50,11 @@ def pegged_in(story: Story, sats: int = 500_000) -> int:
 
 
 def vault(story: Story) -> list:
-    return [c for c in story.held(story.context.guard(story.zkbtc).script_pubkey) if not c.charms]
+    return [
+        c
+        for c in story.held(story.context.get_guarded_address(story.zkbtc).script_pubkey)
+        if not c.charms
+    ]
 
 
 def in_earnest(built: Assembled) -> Assembled:

@@ -71,7 +71,7 @@ def test_G25_a_faster_rival_does_not_get_the_id_of_a_preview(net, simulated):
 def test_G25_after_a_reorganisation_the_id_of_a_receipt_names_no_app(net):
     bob, mallory, factory, _ = started(net)
     with net.undo():
-        rival = net.portal.call(net.session.known, mallory.use(factory.create()).txid)
+        rival = net.portal.call(net.session.fetch_transaction, mallory.use(factory.create()).txid)
     receipt, height = bob.use(factory.create()), net.mine()
     safe = net.app(receipt.returned)
     confirm_instead(net, rival, height)

@@ -123,7 +123,7 @@ def test_merged_branches_choose_the_own_token_and_the_app(net, monkeypatch):
             tx.pay_out(self.token if e else self.usd, 1)
 
     monkeypatch.setattr(branches, "MAX_PATHS", 16)
-    assert len(describe(Chooser).method("choose").paths) <= 2
+    assert len(describe(Chooser).get_method("choose").paths) <= 2
     alice = net.wallet("alice")
     app = alice.deploy(Chooser(usd=net.token("FEE")), name="C")
     assert alice.use(app.choose(True, False, True, False, True)).gets == {"C": 1}

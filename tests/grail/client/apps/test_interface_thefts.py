@@ -83,7 +83,7 @@ def relays(net):
 def test_the_work_of_a_call_does_not_double_with_each_callee(relays):
     def work_of(hook):
         app, allowance = hook.inner, work.Allowance(10**12)
-        method = app.description.method("on_swap")
+        method = app.description.get_method("on_swap")
         call = app.prepared(method, app.reader.read(method, (5,), {}))
         with work.charge_runs_to(allowance):
             assert call.app.ask(call.asked).result == 30
@@ -102,7 +102,7 @@ def test_a_wallet_runs_no_more_callees_than_a_transaction_can_have(net, relays, 
 
 def test_each_callee_gets_a_salt_of_its_own(net, relays):
     app = relays[2].inner
-    method = app.description.method("on_swap")
+    method = app.description.get_method("on_swap")
     call = app.prepared(method, app.reader.read(method, (5,), {}))
     [planned] = draft_app_calls([call], Purse((), net.wallet("carol").script, 1), on_credit=True)
     assert len({each.asked.private[interfaces.SALT] for each in planned.called}) == 2

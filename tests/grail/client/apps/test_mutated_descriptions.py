@@ -133,7 +133,7 @@ async def use(app, wallet):
         str(await app.preview(wallet, "sell", (units,), {}))
 
     async def quote():
-        chain, ways = app.now(), markets.get_pair_sales(app.description, "")
+        chain, ways = app.get_chain_state(), markets.get_pair_sales(app.description, "")
         market = markets.build_current_market(app)
         markets._simulate_trade(app, chain, b"", market.trade_prices, ways, market.pair, 0, 100)
 

@@ -159,7 +159,7 @@ def test_G19_a_payment_from_a_long_chain_waits_for_a_block(w, monkeypatch):
         patch.setattr(
             related_apps,
             "select_payments_to_collect",
-            lambda *_: (session.ledger.coin(OutPoint(last.txid, 1)),),
+            lambda *_: (session.ledger.get_coin(OutPoint(last.txid, 1)),),
         )
         [part] = thief.parts(other, "collect_sats")
     assert thief.answer(thief.build(part)) == "ParentUnsafe"
@@ -264,7 +264,7 @@ def honest_parts(w, thief):
     ):  # fmt: skip
         alice.use(app.action(name)(*given))
     net.mine()
-    p.usd, p.gold, p.shares = (alice.inner.labels.token(n) for n in ("USD", "GOLD", "POOL"))
+    p.usd, p.gold, p.shares = (alice.inner.labels.resolve_token(n) for n in ("USD", "GOLD", "POOL"))
     p.buy, p.swap = parts(w.vault, "buy", 10**6)
     p.invest, p.add = parts(w.vault, "invest", 100_000)
     p.second_buy, _ = parts(second, "buy", 10**6)

@@ -89,7 +89,7 @@ class Trunk(PooledApp):
 
 
 def use_all_as_a_stranger(net, trunk):
-    for name in [*net.session.store.names(APPS)]:
+    for name in [*net.session.store.list_names(APPS)]:
         net.session.store.remove(f"{APPS}/{name}")
     with net.connect() as other:
         bob, app = other.wallet("bob"), other.app(trunk.contract)

@@ -116,7 +116,9 @@ def test_receipts_name_the_app_at_which_a_payment_waits(w):
 @on_a_chain
 def test_a_preview_of_several_steps_promises_no_payment_that_the_operators_refuse(w):
     session = w.alice.inner.session
-    guarded = SimpleNamespace(script=session.context().guard(w.payer.contract).script_pubkey)
+    guarded = SimpleNamespace(
+        script=session.context().get_guarded_address(w.payer.contract).script_pubkey
+    )
     t = w.alice.together()
     t.use(w.payer.tip(guarded))
     with pytest.raises(grail.errors.SpellIncorrect):

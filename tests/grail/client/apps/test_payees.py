@@ -17,8 +17,8 @@ def test_a_preview_refuses_a_cheque_that_cannot_be_cashed():
     with grail.local(1, 1, proofs=False, automine=True) as net:
         alice, bob = net.wallet("alice"), net.wallet("bob")
         app = alice.deploy(Cheques(signer=alice.public_key(Cheques), token=net.zkbtc))
-        shape = parse_message_shape(app.inner.description.method("cash").parameters["cheque"])
-        key = derive_storable_key(alice.inner.account.message_secret("Cheques"))
+        shape = parse_message_shape(app.inner.description.get_method("cash").parameters["cheque"])
+        key = derive_storable_key(alice.inner.account.derive_message_secret("Cheques"))
         scope = app.inner.contract.fe, fe(alice.inner.session.network.id)
 
         def preview(script):
@@ -29,4 +29,4 @@ def test_a_preview_refuses_a_cheque_that_cannot_be_cashed():
             with pytest.raises(InvalidInput, match=script[:8].hex()):
                 preview(script)
         with pytest.raises(SpellIncorrect):
-            preview(app.inner.now().script)
+            preview(app.inner.get_chain_state().script)

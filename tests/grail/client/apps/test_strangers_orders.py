@@ -54,7 +54,9 @@ def test_S25_an_order_that_operators_would_not_pay_out_is_not_listed(monkeypatch
         gold = mallory.issue(100, "GOLD").token
         desk, honest = mallory.deploy(Desk(gold=gold)), escrow.Terms.of(mallory.inner.account)
         contracts = desk.contract, gold.contract, net.session.zkbtc
-        guarded = [net.session.context().guard(each).script_pubkey for each in contracts]
+        guarded = [
+            net.session.context().get_guarded_address(each).script_pubkey for each in contracts
+        ]
         for script in (b"\x6a", b"\x51", b"\x51\x20" + bytes(32), *guarded, mallory.script):
             terms = replace(
                 honest, owner_script=script, numbers=(escrow.compute_owner_mark(script), 1)

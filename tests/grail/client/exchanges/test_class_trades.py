@@ -132,7 +132,9 @@ def test_a_rejection_is_that_of_the_circuit(curve):
     errors = []
     for build in markets.build_market_at, markets.build_circuit_market:
         with pytest.raises(InvalidInput, match="too large") as rejected:
-            build(curve.inner, curve.inner.now()).sell(0, 1_000).run.then().sell(0, 10**8 + 1)
+            build(curve.inner, curve.inner.get_chain_state()).sell(0, 1_000).run.then().sell(
+                0, 10**8 + 1
+            )
         errors.append((str(rejected.value), rejected.value.hint, rejected.value.__cause__.line))
     assert errors[0] == errors[1]
 

@@ -52,7 +52,7 @@ def test_a_constant_product_has_its_exact_rates_after_three_runs(a, b, fee):
     runs = []
     found = market((a, b), product(fee), runs)
     kept = Fraction(10_000 - fee, 10_000)
-    assert (found.rate(0), found.rate(1)) == (kept * b / a, kept * a / b)
+    assert (found.compute_rate(0), found.compute_rate(1)) == (kept * b / a, kept * a / b)
     assert (found.price, found.fee, len(runs)) == (pytest.approx(b / a), fee / 10_000, 3)
 
 
@@ -84,10 +84,10 @@ def test_buy_finds_the_smallest_payment_or_there_is_none(reserves, curve, side, 
     try:
         fill = found.buy(side, wanted)
     except InvalidInput:
-        tried = (found.tried(side, int(1.3**n)) for n in range(160))
+        tried = (found.try_sell(side, int(1.3**n)) for n in range(160))
         assert all(each is None or each.taken < wanted for each in tried)
     else:
-        less = found.tried(side, fill.paid - 1)
+        less = found.try_sell(side, fill.paid - 1)
         assert fill.taken >= wanted > (less.taken if less else 0)
 
 
@@ -95,7 +95,7 @@ def test_buy_finds_the_smallest_payment_or_there_is_none(reserves, curve, side, 
 @given(st.integers(2, 50), st.integers(10**3, 10**6), st.integers(10**6, 10**8))
 def test_units_that_buy_nothing_more_are_not_paid(few, many, offer):
     found = market((many, few), product(30))
-    if (whole := found.tried(0, offer)) is not None:
+    if (whole := found.try_sell(0, offer)) is not None:
         quote, least = quote_path([Hop(found, 0)], offer), found.buy(0, whole.taken).paid
         assert quote.taken == whole.taken
         assert quote.paid == (least if least * 10 < offer * 9 else offer)
@@ -123,7 +123,11 @@ def test_L12_a_curve_that_answers_at_random_gets_true_quotes_and_bounded_work(se
 @pytest.mark.parametrize("left", [10, 20])
 def test_the_last_few_units_do_not_show_a_better_price_than_there_is(left):
     depth, full = 4 * 10**9, 2_250_000_000
-    assert 0 < market((left, full), product(30, depth)).rate(1) <= (left + depth) / (full + depth)
+    assert (
+        0
+        < market((left, full), product(30, depth)).compute_rate(1)
+        <= (left + depth) / (full + depth)
+    )
 
 
 @EXAMPLES

@@ -226,7 +226,9 @@ def test_Z8_nothing_is_paid_into_an_app_that_operators_do_not_sign_for(net):
         pool = net.app(alice.create_pool("A", 100_000, "B", 100_000).pool)
         stand = alice.deploy(Stand, coin="A")
     net.mine()
-    address = to_address(net.session.context().guard(pool.contract).script_pubkey, "bcrt")
+    address = to_address(
+        net.session.context().get_guarded_address(pool.contract).script_pubkey, "bcrt"
+    )
     for call in (
         lambda: alice.create_pool("A", 100_000, "B", 100_000),
         lambda: alice.swap(pool.contract, "A", 1_000),

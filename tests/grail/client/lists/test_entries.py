@@ -35,7 +35,7 @@ class Offline(ArgumentReader):
 
 
 NAMED = make_dataclass("Named", ["name"])
-READ = Offline(SimpleNamespace(method=NAMED), None, None).part
+READ = Offline(SimpleNamespace(get_method=NAMED), None, None).part
 
 
 def shape(name, keys, depth=2, **values):

@@ -37,10 +37,12 @@ def mark(world, board, monkeypatch):
     """Call `mark` with these private inputs, which no honest wallet would give."""
 
     def call(**chosen):
-        read = Scalar.inputs
+        read = Scalar.build_private_inputs
         with monkeypatch.context() as patch:
             patch.setattr(
-                Scalar, "inputs", lambda t, n, *given: {n: chosen.get(n, read(t, n, *given)[n])}
+                Scalar,
+                "build_private_inputs",
+                lambda t, n, *given: {n: chosen.get(n, read(t, n, *given)[n])},
             )
             return world.bob.use(board.mark("a", "b", 0, world.bob))
 
@@ -48,7 +50,7 @@ def mark(world, board, monkeypatch):
 
 
 def test_an_owner_without_an_address_does_not_stop_the_app(world, board, mark):
-    deploy = world.net.session.ledger.ever_seen(board.history()[0].txid)
+    deploy = world.net.session.ledger.get_seen_tx(board.history()[0].txid)
     [owner] = (script_fe(out.script) for out in deploy.outputs if not out.sats)  # its OP_RETURN
     mark(who=owner)
     assert board.state.last == board.history()[-1].events[0].who == f"{owner:064x}"

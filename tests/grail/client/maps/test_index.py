@@ -22,7 +22,7 @@ def balances(world, store=None, **how):
 
 
 def saved(store):
-    return [f"apps/{name}" for name in store.names("apps") if name.endswith(".maps")]
+    return [f"apps/{name}" for name in store.list_names("apps") if name.endswith(".maps")]
 
 
 @pytest.fixture

@@ -55,7 +55,7 @@ def test_a_read_does_not_repeat_the_writes_of_a_map_that_removes_keys(has_index)
             alice.use(call)
         if has_index:  # it ends at the state that the read repeats, as that of a locked wallet
             read_scores()
-            assert any(name.endswith(".maps") for name in store.names("apps"))
+            assert any(name.endswith(".maps") for name in store.list_names("apps"))
         bob.use(bob.deploy(Reader(board=board)).look())
         assert read_scores() == {1: 5, 2: 5}
         alice.use(board.enter(3))

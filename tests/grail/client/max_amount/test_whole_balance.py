@@ -170,7 +170,7 @@ def test_a_missed_limit_names_the_amount_of_a_declined_psbt(net, name, limit):
 def test_units_that_this_machine_cannot_check_are_named(net, bob, monkeypatch):
     give(net, "USD", bob, 30_000)
     unchecked = {net.token("USD"): 500_000}
-    monkeypatch.setattr(type(net.session.ledger), "unchecked", lambda *_: unchecked)
+    monkeypatch.setattr(type(net.session.ledger), "count_unchecked_units", lambda *_: unchecked)
     with pytest.warns(MaxWarning, match="500,000 USD"):
         bob.transfer("USD", "max", "alice")
 
@@ -457,7 +457,7 @@ def test_a_psbt_with_more_coins_does_not_pass_for_the_fee_bump_of_another_call(n
     second = erin.prepare.pay(49_000, "alice", once="second", fee_rate=20)
     erin.submit(keys.sign(second.psbt))
     [unsigned] = net.session.outbox.prepared.list(erin.script)
-    assert net.session.outbox.status(unsigned.job, net.session.ledger).displaced
+    assert net.session.outbox.get_status(unsigned.job, net.session.ledger).displaced
     give(net, "sats", erin, 60_000)
     repeat = erin.prepare.pay(49_000, "alice", once="first")
     assert repeat.psbt != first.psbt

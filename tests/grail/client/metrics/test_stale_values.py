@@ -73,7 +73,7 @@ def test_an_action_that_replaces_a_removed_one_has_its_own_price():
         alice = net.wallet("alice")
         with net.undo():
             txid = alice.pay(10_000, olga).txid
-            double_spend = net.session.ledger.ever_seen(txid).serialize().hex()
+            double_spend = net.session.ledger.get_seen_tx(txid).serialize().hex()
         receipt = alice.use(lender.update())
         olga.set_price(lender, "50 USD per GOLD")
         net.reorg(1, drop=[receipt])

@@ -148,7 +148,7 @@ def read_activity(served, name):
 def read_chain(net, receipts):
     session = net.session
     session.recorded.clear()  # as on another machine
-    txs = [session.ledger.ever_seen(receipt.txid) for receipt in receipts]
+    txs = [session.ledger.get_seen_tx(receipt.txid) for receipt in receipts]
     jar = net.app("JAR")
     streamed = [net.portal.call(_describe_transaction, session, tx.txid, None) for tx in txs]
     rows = {
@@ -281,7 +281,7 @@ def test_a_restarted_keeper_repeats_only_the_stage_whose_handler_failed(net):
 def test_views_of_a_spell_show_its_stages_and_not_its_marker(chain):
     with chain.undo():
         receipt = send_together(chain)
-        from_file = read_spell(chain.session.ledger.ever_seen(receipt.txid))
+        from_file = read_spell(chain.session.ledger.get_seen_tx(receipt.txid))
         for view in chain.spell(receipt), from_file:
             values = view.as_dict()
             assert {proof["stage"] for proof in values["proofs"]} == {0, 1, 2, 3, 4}

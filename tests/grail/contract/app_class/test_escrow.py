@@ -72,7 +72,7 @@ def proven(
     name: str, given: Facts, altered: tuple[int, str, int] | None = None
 ) -> list[tuple[int, ...]]:
     """What each owner gets, after the circuit held of that."""
-    outcome = change().method(name).follow(given, {})
+    outcome = change().get_method(name).follow(given, {})
     prove(change(), outcome, given, altered=altered)
     return [paid for paid in payouts(outcome) if any(paid)]
 
@@ -97,7 +97,9 @@ def test_a_stranger_reads_the_same_from_the_description() -> None:
     ours = change()
     theirs = app_bytes.parse(app_bytes.serialize(ours), ours.compiled.bundle)
     assert theirs.escrow == ours.escrow
-    answered, paid = (each.method("serve").follow(facts(*ORDERS), {}) for each in (ours, theirs))
+    answered, paid = (
+        each.get_method("serve").follow(facts(*ORDERS), {}) for each in (ours, theirs)
+    )
     assert answered.way.payouts == paid.way.payouts
     assert answered.wires == paid.wires
 
@@ -106,7 +108,7 @@ def test_an_order_that_wants_more_names_the_line() -> None:
     with pytest.raises(
         Unsatisfied, match=r"less than the order asks for.* 66, expected at least 67"
     ):
-        change().method("serve").follow(facts((CARRIER, 100, 0, 2, 67)), {})
+        change().get_method("serve").follow(facts((CARRIER, 100, 0, 2, 67)), {})
 
 
 def test_only_its_owner_has_an_order_given_back() -> None:

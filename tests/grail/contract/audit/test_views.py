@@ -48,7 +48,9 @@ def views():
     chain = AuditChain(Club)
     state = chain.execute(StepInput(OWNERS[0], "deploy"), None).state
     state = chain.execute(StepInput(OWNERS[0], "join"), state).state
-    return get_state_view(chain, state), get_state_view(chain, state.at(state.height + 3))
+    return get_state_view(chain, state), get_state_view(
+        chain, state.copy_at_height(state.height + 3)
+    )
 
 
 def test_a_stranger_does_not_have_the_first_role(views):

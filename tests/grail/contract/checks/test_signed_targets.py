@@ -72,7 +72,7 @@ def test_a_simulated_deploy_warns_only_of_unguarded_differences(body):
 def test_the_compiler_suggests_a_signed_operand_and_keeps_the_rule():
     app, _ = define_app("return a - b")
     with pytest.warns(UserWarning, match=r"I64\(a\) - b"):
-        method = describe(app).method("close")
+        method = describe(app).get_method("close")
     with pytest.raises(Unsatisfied):
         method.follow({}, {"a": 40, "b": 100})
 

@@ -160,7 +160,7 @@ def test_a_random_comparison_silences_the_warning_if_python_finds_no_negative_di
 def test_a_trace_finds_a_difference_without_declared_types_and_keeps_its_rule():
     app = define_app("return self._gap(a, b)", "def _gap(self, x, y):\n    return (x - y) % N")
     with pytest.warns(UserWarning, match=r"I64\(x\) - y"):
-        method = describe(app).method("go")
+        method = describe(app).get_method("go")
     with pytest.raises(Unsatisfied):
         method.follow({}, {"a": 0, "b": 1})
 

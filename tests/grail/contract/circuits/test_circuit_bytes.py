@@ -34,7 +34,7 @@ def drawn(seed: int) -> Circuit:
             case 2:  # a hash's constant makes a sum of 128 bits too long
                 values.append(from_bits(to_bits(random.choice(small), random.choice((4, 128)))))
             case 3:
-                with circuit.typing():
+                with circuit.mark_type_checks():
                     to_bits(random.choice(small), random.randrange(4, 254))
             case 4:
                 values.append(is_zero(a * 2 + b).field)

@@ -63,24 +63,24 @@ def test_a_stranger_computes_the_same_from_the_bytes(jar: Description, raw: byte
     theirs = app_bytes.parse(compression.unpack(compression.pack(raw)), jar.compiled.bundle)
     assert app_bytes.serialize(theirs) == raw
     for described in (jar, theirs):
-        outcome = described.method("take").follow(facts(jar), {"amount": 4})
+        outcome = described.get_method("take").follow(facts(jar), {"amount": 4})
         pool, ticket = outcome.way.coins
-        assert [outcome.value(t) for t in ticket.fields] == [3, 99, 4]
-        assert [outcome.value(t) for _, t in pool.units] == [0, 96]
+        assert [outcome.evaluate_terms(t) for t in ticket.fields] == [3, 99, 4]
+        assert [outcome.evaluate_terms(t) for _, t in pool.units] == [0, 96]
 
 
 def test_refusals_travel_without_files_and_lines(jar: Description, raw: bytes) -> None:
     theirs = app_bytes.parse(raw, jar.compiled.bundle)
     with pytest.raises(Unsatisfied) as ours:
-        jar.method("take").follow(facts(jar), {"amount": 6})
+        jar.get_method("take").follow(facts(jar), {"amount": 6})
     with pytest.raises(Unsatisfied) as strangers:
-        theirs.method("take").follow(facts(jar), {"amount": 6})
+        theirs.get_method("take").follow(facts(jar), {"amount": 6})
     said = "more than one may take: amount is 6, expected at most 5"
     assert str(strangers.value) == said
     assert str(ours.value).startswith("test_app_bytes.py:")
     assert str(ours.value).endswith(said)
     with pytest.raises(Unsatisfied, match=r"^three is unlucky"):
-        theirs.method("take").follow(facts(jar), {"amount": 3})
+        theirs.get_method("take").follow(facts(jar), {"amount": 3})
     assert __file__.encode() not in raw
 
 

@@ -11,7 +11,7 @@ from grail.contract.pipeline.pooled_compiler import describe
 
 @pytest.fixture(scope="module")
 def instances():
-    method = describe(write_app("if n > 4:\n    self.total = n")[0]).method("put")
+    method = describe(write_app("if n > 4:\n    self.total = n")[0]).get_method("put")
     return {"paths": method, "branch_constraints": method.paths[0]}
 
 

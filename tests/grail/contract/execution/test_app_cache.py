@@ -82,7 +82,7 @@ def refusal(described: Description) -> str:
     found = {Fact(Name.UNITS, (IN, 0, 0, ref)): 100 for ref in (*described.tokens, OWN)}
     found |= {Fact(Name.SATS, (IN, 0, 0)): CARRIER}
     with pytest.raises(Unsatisfied) as refused:
-        described.method("take").follow(found, {"amount": 9})
+        described.get_method("take").follow(found, {"amount": 9})
     return str(refused.value)
 
 

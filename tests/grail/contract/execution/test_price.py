@@ -121,9 +121,9 @@ def test_prices_that_are_far_apart_are_refused_by_the_proof(
     given = {f"price.{name}": parts[name] for name in MedianPrice.PARTS}
     if not said:
         with pytest.raises(Unsatisfied, match="two oracles differ by more than 1 %"):
-            described.method("take").follow(facts, given)
+            described.get_method("take").follow(facts, given)
         return
-    outcome = described.method("take").follow(facts, given)
+    outcome = described.get_method("take").follow(facts, given)
     assert said in after(described, outcome, facts)
 
 
@@ -143,7 +143,7 @@ class Stand(PooledApp):
 def test_every_secret_makes_an_oracle_for_apps_of_one_and_of_three() -> None:
     """Of two in five the public key's hash is larger than an app's field."""
     take, oracles = (
-        describe(Stand).method("take"),
+        describe(Stand).get_method("take"),
         [Oracle(bytes([7] * 31 + [i])) for i in range(9)],
     )
     others = 0

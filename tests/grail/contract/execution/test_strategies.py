@@ -95,7 +95,7 @@ def test_an_unused_enum_does_not_stop_a_recursion_that_ends_only_if_it_forks():
 def test_a_tool_traces_the_same_paths_before_and_after_a_compilation():
     app, _ = write_app(FORMATTED, ABOVE, COLOUR)
     assert len(branches.find_execution_paths(Layout(app), "put")) == 2
-    assert len(describe(app).method("put").paths) == 2
+    assert len(describe(app).get_method("put").paths) == 2
     assert len(branches.find_execution_paths(Layout(app), "put")) == 2
 
 

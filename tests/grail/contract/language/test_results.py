@@ -152,7 +152,7 @@ def test_the_shell_and_the_page_show_a_tuple(chain, monkeypatch):
 def test_a_description_keeps_the_types_of_results():
     described = describe(Desk)
     read = app_bytes.parse(app_bytes.serialize(described), described.compiled.bundle)
-    [ours], [theirs] = (each.method("vote").paths for each in (described, read))
+    [ours], [theirs] = (each.get_method("vote").paths for each in (described, read))
     assert (theirs.answer_type, theirs.results) == (ours.answer_type, ours.results)
 
 

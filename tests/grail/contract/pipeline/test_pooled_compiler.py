@@ -44,11 +44,11 @@ def run(method: Callable[..., None], x: int, **others: int) -> tuple[int, int, b
     facts = {Fact(Name.STATE, (IN, 0, 0, i)): before[name] for i, name in enumerate(fields)}
     facts |= {Fact(Name.UNITS, (IN, 0, 0, ref)): 1_000 for ref in described.tokens}
     facts |= {Fact(Name.UNITS, (IN, 0, 0, OWN)): 0, Fact(Name.SATS, (IN, 0, 0)): CARRIER + 60}
-    act = described.method("act")
+    act = described.get_method("act")
     private = {"x": x, **others}
     outcome = act.follow(facts, private)
     prove(described, outcome, facts, private)
-    after = dict(zip(fields, map(outcome.value, outcome.way.coins[0].fields), strict=True))
+    after = dict(zip(fields, map(outcome.evaluate_terms, outcome.way.coins[0].fields), strict=True))
     return after["a"], after["b"], bool(after["on"])
 
 
@@ -59,9 +59,14 @@ def prove(
     way = outcome.way
     pool = way.coins[0]
     found = dict(facts)
-    found |= {Fact(Name.STATE, (OUT, 0, 0, i)): outcome.value(t) for i, t in enumerate(pool.fields)}
-    found |= {Fact(Name.UNITS, (OUT, 0, 0, ref)): outcome.value(t) for ref, t in pool.units}
-    found[Fact(Name.SATS, (OUT, 0, 0))] = outcome.value(pool.sats)
+    found |= {
+        Fact(Name.STATE, (OUT, 0, 0, i)): outcome.evaluate_terms(t)
+        for i, t in enumerate(pool.fields)
+    }
+    found |= {
+        Fact(Name.UNITS, (OUT, 0, 0, ref)): outcome.evaluate_terms(t) for ref, t in pool.units
+    }
+    found[Fact(Name.SATS, (OUT, 0, 0))] = outcome.evaluate_terms(pool.sats)
     spec = described.compiled.bundle.action(way.action)
     ordered = [found[fact] for fact in spec.facts]
     described.compiled.check(way.action, bytes(32), ordered, private)

@@ -155,7 +155,7 @@ def test_V8_a_wallet_and_its_payments_survive_a_restart_without_a_stored_key(net
     net.mine()
     txid = visitor.send("swap", "key", **SWAP)["txid"]
     holdings = visitor.read_holdings()
-    assert not any(store.names(WALLETS) for store in net.session.visitor_stores.values())
+    assert not any(store.list_names(WALLETS) for store in net.session.visitor_stores.values())
     page.close()
     returned = VisitorClient(open_page(faucet=2 * FAUCET_SATS, faucet_tokens=["7 USD"])).play(
         visitor.secret
@@ -473,7 +473,7 @@ def test_V6_with_automine_the_faucet_mines_one_block_for_a_visitor():
         height = net.height
         first = arrive(page)
         assert first.read_holdings() == {"sats": FAUCET_SATS, "USD": 100, "zkBTC": 1_000_000}
-        assert (net.height, len(net.session.ledger.waiting)) == (height + 1, 0)
+        assert (net.height, len(net.session.ledger.unconfirmed_txids)) == (height + 1, 0)
 
         second = arrive(page)
         [warning] = second.post("faucet")["warnings"]

@@ -311,7 +311,7 @@ def test_A11_R18_a_document_of_another_time_gets_no_link_and_a_stranger_tells_no
 
 
 def test_A1_A4_another_root_or_image_gets_no_link() -> None:
-    other = module(Authority.draw(read_system_clock()))
+    other = module(Authority.generate(read_system_clock()))
     refused("RootUnknown", shake, *pair(World(), own(module=other), own()))
     changed = module(AUTHORITY, {**PCRS, 2: bytes([5]) * 48})
     refused("PcrUnaccepted", shake, *pair(World(), own(module=changed), own()))

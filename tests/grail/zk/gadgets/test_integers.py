@@ -246,7 +246,7 @@ def test_Z2_less_is_right_where_the_field_wraps() -> None:
     """a - b is huge when a < b; a value that was never checked cannot enter a comparison."""
     circuit = Circuit()
     x = circuit.private("x")
-    less(UInt.awaiting(x, 64), 1 << 63).assert_true()
+    less(UInt.from_unchecked_field(x, 64), 1 << 63).assert_true()
     circuit.solve([5])
     for wide in (MODULUS - 1, 1 << 64, 1 << 128):
         with pytest.raises(Unsatisfied):

@@ -62,7 +62,7 @@ def below(x: Field, y: Field) -> list[Field]:
 
 
 def same(x: Field, y: Field) -> list[Field]:
-    u(x, 2).assert_equal(UInt.awaiting(y, 2))
+    u(x, 2).assert_equal(UInt.from_unchecked_field(y, 2))
     return []
 
 

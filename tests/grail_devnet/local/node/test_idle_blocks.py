@@ -78,15 +78,20 @@ def test_a_ledger_that_skips_idle_blocks_knows_the_same(
     fast, plain = (Ledger(node, network, zkbtc) for node in (NodeHere(line), Node.over(line)))
 
     def compare() -> None:
-        anyio.run(fast.follow)
-        anyio.run(plain.follow)
+        anyio.run(fast.follow_node)
+        anyio.run(plain.follow_node)
         assert (fast.height, fast.state_hash()) == (chain.tip.height, plain.state_hash())
-        assert fast.coins(PAYER.script) == plain.coins(PAYER.script)
-        assert list(fast.newest()) == list(plain.newest())
+        assert fast.list_coins(PAYER.script) == plain.list_coins(PAYER.script)
+        assert list(fast.iter_newest_first()) == list(plain.iter_newest_first())
         for height in range(fast.height + 1):
-            assert fast.block(height) == plain.block(height)
+            assert fast.get_block(height) == plain.get_block(height)
         for txid in chain.places:
-            for ask in (Ledger.ever_seen, Ledger.confirmations, Ledger.inclusion, Ledger.is_live):
+            for ask in (
+                Ledger.get_seen_tx,
+                Ledger.count_confirmations,
+                Ledger.build_inclusion_proof,
+                Ledger.is_live,
+            ):
                 assert ask(fast, txid) == ask(plain, txid)
 
     chain.extend_empty(PAYER.script, [NOW] * 50)

@@ -40,7 +40,7 @@ def iter_payment_risks(session: Session, planned: Planned) -> Iterator[Warning]:
 def _iter_defects(session: Session, app: AppOnChain) -> Iterator[Warning]:
     if app.pool is None:  # a child that the call deploys
         return
-    name = session.labels.show(app.contract.token)
+    name = session.labels.format_token(app.contract.token)
     if hides_public_seed(app.description.compiled):
         yield AppWarning(explain_forgeable_proofs(name))
     if defect := stale_reads.explain_stale_reads(name, app):

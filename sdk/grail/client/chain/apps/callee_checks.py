@@ -20,7 +20,7 @@ def check_deploy(session: Session, app: Any, fields: Mapping[str, int]) -> None:
     from grail.contract.callee_checks.field_values import DeployedCallee
 
     def find_callee(number: int) -> DeployedCallee | None:
-        if (token := session.ledger.token(number)) is None:
+        if (token := session.ledger.find_token(number)) is None:
             return None
         description = related_apps.load_description(session, token.contract)
         main_utxo = next(iter(session.ledger.holders(token.contract.nft, 0)), None)
@@ -33,8 +33,8 @@ def check_deploy(session: Session, app: Any, fields: Mapping[str, int]) -> None:
         return DeployedCallee(callee_fields, describe, _has_callees(description))
 
     def name_app(number: int) -> str:
-        token = session.ledger.token(number)
-        return f"{number:064x}" if token is None else session.labels.show(token)
+        token = session.ledger.find_token(number)
+        return f"{number:064x}" if token is None else session.labels.format_token(token)
 
     check_callees(CallerFacts(app), fields, find_callee, name_app)
 

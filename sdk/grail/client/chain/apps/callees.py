@@ -61,7 +61,7 @@ def describe_call_in_stage(session: Session, app: Contract, stage: TxStage) -> C
     if (description := related_apps.load_description(session, app)) is None:
         raise Unavailable(f"this machine does not have the description of the callee {app}")
     reader = AppReader(session, description, app)
-    views = reader.views(reader.before_deploy())
+    views = reader.make_decoder(reader.before_deploy())
     changes = read_coin_changes(views, app, stage)
     main_utxo = _select_app_coins(app, list_made_coins(stage))[0]
     action = description.compiled.bundle.actions[stage.actions[app]].name.partition(".")[0]
@@ -73,7 +73,7 @@ def read_coin_changes(views: CoinViews, app: Contract, stage: TxStage) -> CoinCh
     before = _select_app_coins(app, list_spent_coins(stage))
     made = _select_app_coins(app, list_made_coins(stage))
     after = [replace(coin, outpoint=NO_COIN) for coin in made]
-    return CoinChanges(list(map(views.of, before)), list(map(views.of, after)))
+    return CoinChanges(list(map(views.decode_coin, before)), list(map(views.decode_coin, after)))
 
 
 def _select_app_coins(app: Contract, coins: Iterable[Coin]) -> list[Coin]:
@@ -101,5 +101,7 @@ def _count_invoked_outputs(planned: Planned) -> int:
             unknown_apps.add(call.app.contract)
             sender = script_fe(planned.sender)
             count += len(path.coins) - len(call.asked.coins) - (call.app.pool is not None)
-            count += sum(call.outcome.value(payment.to) != sender for payment in path.payments)
+            count += sum(
+                call.outcome.evaluate_terms(payment.to) != sender for payment in path.payments
+            )
     return count

@@ -32,7 +32,7 @@ def warn_of_child_ids(session: Session, planned: Planned, label: str) -> None:
         child = call.app
         outcome = call.outcome
         main_class = child.description.main_utxo
-        pieces = map(outcome.value, outcome.way.main_utxo_after.fields)
+        pieces = map(outcome.evaluate_terms, outcome.way.main_utxo_after.fields)
         leaves = iter_field_leaves(main_class, join_field_pieces(main_class.means, pieces))
         terms = (planned.app.contract, collect_numbers(leaves, OWNER))
         planned_children = _planned_children.setdefault(session, Bounded(1_024))

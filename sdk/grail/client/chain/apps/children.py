@@ -59,7 +59,7 @@ async def store_descriptions(session: Session, descriptions: Sequence[Descriptio
     from grail.contract.pipeline.pooled_compiler import pack_description
 
     for description in descriptions:
-        session.ledger.learn(description.compiled.bundle)
+        session.ledger.add_bundle(description.compiled.bundle)
         if session.known_apps.get_description(description.compiled.vk) is None:
             raw = await anyio.to_thread.run_sync(pack_description, description)
             session.known_apps.save_app(description.compiled.bundle, raw)

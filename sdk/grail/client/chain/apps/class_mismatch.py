@@ -18,7 +18,7 @@ def make_rejected_class_error(
     session: Session, contract: Contract, app: type, rejection: InvalidInput
 ) -> InvalidInput:
     """Return the error for a class that the compiler rejects."""
-    label = session.labels.show(contract.token)
+    label = session.labels.format_token(contract.token)
     fix = f". To fix the class: {rejection.hint}" if rejection.hint else ""
     return InvalidInput(
         f"{app.__name__} does not compile, so it cannot open {label}: {rejection.args[0]}",
@@ -28,7 +28,7 @@ def make_rejected_class_error(
 
 def make_other_id_error(session: Session, contract: Contract, app: type) -> InvalidInput:
     """Return the error for a class that compiles to a different id."""
-    label = session.labels.show(contract.token)
+    label = session.labels.format_token(contract.token)
     way_out = format_way_out(session, contract)
     if _lacks_bundle(session, contract):
         return InvalidInput(
@@ -48,7 +48,7 @@ def make_other_id_error(session: Session, contract: Contract, app: type) -> Inva
 
 def format_way_out(session: Session, contract: Contract) -> str:
     """Return the hint on how to use an app that no class compiles to."""
-    name = json.dumps(session.labels.show(contract.token), ensure_ascii=False)
+    name = json.dumps(session.labels.format_token(contract.token), ensure_ascii=False)
     without_class = f"without the class, as net.app({name}), or omit --class in a command"
     if _lacks_bundle(session, contract):
         return (
@@ -59,4 +59,4 @@ def format_way_out(session: Session, contract: Contract) -> str:
 
 
 def _lacks_bundle(session: Session, contract: Contract) -> bool:
-    return contract.vk in session.ledger.missing_bundles()
+    return contract.vk in session.ledger.find_missing_bundles()

@@ -14,7 +14,7 @@ async def list_deployed_apps(session: Session) -> Listed[ListedApp]:
     """Return all contracts except zkBTC and plain tokens."""
     await session.refresh()
     actions = {}
-    for contract in session.ledger.contracts():
+    for contract in session.ledger.list_contracts():
         if contract != session.zkbtc and contract.vk != session.apps.token.vk:
             bundle = session.ledger.bundles.get(contract.vk)
             actions[contract] = None if bundle is None else _list_action_names(bundle)
@@ -23,7 +23,7 @@ async def list_deployed_apps(session: Session) -> Listed[ListedApp]:
 
 def format_app_name(session: Session, contract: Contract) -> str:
     """The app's name on this machine, or else its whole id, since a short id may be ambiguous."""
-    label = session.labels.show(contract.token)
+    label = session.labels.format_token(contract.token)
     return format_app_id(contract) if label == str(contract.token) else label
 
 

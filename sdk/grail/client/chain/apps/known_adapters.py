@@ -54,15 +54,15 @@ def give_name(session: Session, exchange: Contract, adapter: Contract) -> None:
     name = choose_adapter_name(labels, exchange.token)
     if name is not None and not labels.is_named_here(adapter.token):
         with suppress(GrailError):  # the adapter works without a name
-            if labels.taken(name):
+            if labels.find_name_holder(name):
                 labels.pass_on(name)
             labels.give(name, adapter.token)
 
 
 def resolve_exchange(session: Session, caller: Description, number: int) -> int:
     """Return what an app stores for an exchange. Raises `InvalidInput` if no adapter is known."""
-    token = session.ledger.token(number)
-    name = session.labels.show(token) if token else f"{number:064x}"
+    token = session.ledger.find_token(number)
+    name = session.labels.format_token(token) if token else f"{number:064x}"
     needs_keys = not has_seeded_keys(caller.compiled.bundle)
     if token is not None and (exchange := related_apps.load_description(session, token.contract)):
         if TRADE_SIGNATURE in exchange.offers:
@@ -90,12 +90,12 @@ def find_adapter(session: Session, exchange: Contract, vks: Collection[bytes]) -
     ledger = session.ledger
     adapters = {
         contract.identity: contract
-        for contract in ledger.contracts()
+        for contract in ledger.list_contracts()
         if contract.vk in vks and _is_usable_adapter(session, contract, exchange)
     }
     if len(adapters) < 2:
         return next(iter(adapters.values()), None)
-    identities = (identity_of(tx.inputs[0].outpoint) for tx in ledger.newest())
+    identities = (identity_of(tx.inputs[0].outpoint) for tx in ledger.iter_newest_first())
     *_, oldest = min(adapters), *(identity for identity in identities if identity in adapters)
     return adapters[oldest]
 
@@ -108,7 +108,7 @@ def _is_usable_adapter(session: Session, contract: Contract, exchange: Contract)
     [main_utxo] = main_utxos
     adapter = AppOnChain(description, contract, session.context(), main_utxo, {})
     # Another user could replace an unconfirmed deploy, and the app would name nothing for ever.
-    is_settled = main_utxo.spendable(adapter.context.height, unconfirmed=False)
+    is_settled = main_utxo.is_spendable(adapter.context.height, unconfirmed=False)
     return (
         adapter.pool_fields[get_exchange_index(description)] == exchange.token.fe
         and (is_settled or session.outbox.get(main_utxo.outpoint.txid) is not None)
@@ -119,10 +119,10 @@ def _is_usable_adapter(session: Session, contract: Contract, exchange: Contract)
 
 def name_adapter(session: Session, number: int) -> AdaptedExchange | None:
     """Return an adapter as users see it, or None for any other app."""
-    token = session.ledger.token(number)
+    token = session.ledger.find_token(number)
     if token is None or (exchange := find_adapted_exchange(session, token.contract)) is None:
         return None
-    name = TokenName(session.labels.show(exchange.token), exchange.token)
+    name = TokenName(session.labels.format_token(exchange.token), exchange.token)
     has_rules = token.contract.vk in list_adapter_vks(session, exchange.vk)
     is_verified = has_rules and _is_usable_adapter(session, token.contract, exchange)
     return AdaptedExchange.from_exchange(name, token, is_verified=is_verified)
@@ -135,6 +135,6 @@ def find_adapted_exchange(session: Session, app: Contract) -> Contract | None:
         if description is not None and looks_like_adapter(description):
             for main_utxo in session.ledger.holders(app.nft, 0):
                 fields = AppOnChain(description, app, session.context(), main_utxo, {}).pool_fields
-                token = session.ledger.token(fields[get_exchange_index(description)])
+                token = session.ledger.find_token(fields[get_exchange_index(description)])
                 return None if token is None else token.contract
     return None

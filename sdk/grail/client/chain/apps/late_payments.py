@@ -51,7 +51,7 @@ def iter_call_risks(
         return
 
     def format_payment(token: Asset, units: int) -> str:
-        unit = SATS_DENOMINATION if token is None else session.labels.denomination(token)
+        unit = SATS_DENOMINATION if token is None else session.labels.get_denomination(token)
         return format_amount(units, unit)
 
     users = {*arguments, script_fe(planned.sender)} - {script_fe(planned.app.script)}
@@ -83,7 +83,7 @@ class _ChainTrials:
 
     def compare(self, token: Asset, units: int, arrival: Arrival) -> Sequence[CallResult[Asset]]:
         app = self.planned.app
-        can_keep = token in {None, app.contract.token, *app.known_tokens()}
+        can_keep = token in {None, app.contract.token, *app.find_known_tokens()}
         if arrival is not Arrival.AT_CALL and not can_keep:
             return self._read_plan(self.planned), self._read_plan(self.planned)
         match arrival:
@@ -122,8 +122,13 @@ class _ChainTrials:
         coins = [
             (
                 coin.kind,
-                join_field_pieces(coin_classes[coin.kind].means, map(outcome.value, coin.fields)),
-                (*(outcome.value(terms) for _, terms in coin.units), outcome.value(coin.sats)),
+                join_field_pieces(
+                    coin_classes[coin.kind].means, map(outcome.evaluate_terms, coin.fields)
+                ),
+                (
+                    *(outcome.evaluate_terms(terms) for _, terms in coin.units),
+                    outcome.evaluate_terms(coin.sats),
+                ),
             )
             for coin in outcome.way.coins
         ]
@@ -152,12 +157,12 @@ class _ChainTrials:
     def _read_outcome(self, outcome: Outcome, added: Mapping[Asset, int]) -> CallResult[Asset]:
         """The users get all that the app neither keeps nor pays to others, up to a constant."""
         app = self.planned.app
-        fields = [outcome.value(terms) for terms in outcome.way.main_utxo_after.fields]
+        fields = [outcome.evaluate_terms(terms) for terms in outcome.way.main_utxo_after.fields]
         gains = Counter(added)
         gains[app.contract.token] += outcome.minted
         for coin in outcome.way.coins:
-            gains.subtract(app.units(outcome, coin.units, fields))
-            gains[None] -= outcome.value(coin.sats) - CARRIER
+            gains.subtract(app.evaluate_units(outcome, coin.units, fields))
+            gains[None] -= outcome.evaluate_terms(coin.sats) - CARRIER
         for owner, token, units in iter_payments(replace(self.planned, outcome=outcome)):
             if owner not in self.users:
                 gains[token] -= units
@@ -193,10 +198,12 @@ def _run_circuit_with_payments(
     for request in outcome.way.links.requests:
         if not isinstance(request, Invoke) or request.route:
             continue
-        names = {outcome.value(terms): f"units{i}" for i, terms in enumerate(request.tokens)}
+        names = {
+            outcome.evaluate_terms(terms): f"units{i}" for i, terms in enumerate(request.tokens)
+        }
         name = request.prefix + ("sats" if token is None else names.get(token.fe, ""))
         if name in private:
-            units = late_units[outcome.value(request.app)]
+            units = late_units[outcome.evaluate_terms(request.app)]
             private[name] = (private[name] + units) % MODULUS
             added_units += units
     if not added_units:

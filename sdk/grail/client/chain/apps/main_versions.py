@@ -59,14 +59,14 @@ def load_main_version(
     ledger: Ledger, contract: Contract, txid: Txid, stage: int
 ) -> MainVersion | None:
     """Return the version that a stage has made, such as that of a history's row."""
-    tx = ledger.ever_seen(txid)
+    tx = ledger.get_seen_tx(txid)
     stages = () if tx is None else list_accepted_stages(ledger, tx)
     return find_main_version(stages[stage], contract) if stage < len(stages) else None
 
 
 def iter_main_versions(app: AppReader) -> Iterator[MainVersion]:
     """Yield the main UTXO's present version, and then each earlier one, back to the deploy."""
-    main_utxo = app.now().pool
+    main_utxo = app.get_chain_state().pool
     assert main_utxo is not None
     return _iter_versions_from(app.session.ledger, app.contract, main_utxo.outpoint.txid)
 
@@ -84,7 +84,7 @@ def iter_earlier_versions(ledger: Ledger, version: MainVersion) -> Iterator[Main
 def _iter_versions_from(
     ledger: Ledger, contract: Contract, txid: Txid | None
 ) -> Iterator[MainVersion]:
-    while txid is not None and (tx := ledger.ever_seen(txid)) is not None:
+    while txid is not None and (tx := ledger.get_seen_tx(txid)) is not None:
         versions = list_main_versions(ledger, tx, contract)
         yield from reversed(versions)
         txid = _find_previous_txid(versions[0]) if versions else None

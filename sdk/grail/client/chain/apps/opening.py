@@ -33,13 +33,13 @@ def make_opener(session: Session, make_reader: Callable[[Description, Contract],
     """Return the opener of a session. `make_reader` makes an `AppReader`."""
 
     def open_app(number: int) -> AppOnChain | None:
-        token = session.ledger.token(number)
+        token = session.ledger.find_token(number)
         if token is None or not session.ledger.holders(token.contract.nft, 0):
             return None
         if (description := _require_description(session, token.contract)) is None:
             return None
         reader = make_reader(description, token.contract)
-        chain: AppOnChain = reader.now()
+        chain: AppOnChain = reader.get_chain_state()
         _check_app_usable(session, reader.name, chain)
         own_tokens.check_minters(reader.name, chain)
         return chain
@@ -72,7 +72,8 @@ def _require_description(session: Session, contract: Contract) -> Description | 
         return None
     if (description := related_apps.load_description(session, contract)) is None:
         error = NotFetched(
-            f"the call needs the app {session.labels.show(contract.token)}, whose description this "
+            f"the call needs the app {session.labels.format_token(contract.token)}, "
+            "whose description this "
             "machine does not have: nothing was paid",
             hint="try again. If no host has it, its deployer's wallet uploads it at its next use",
         )
@@ -85,7 +86,7 @@ def _check_app_usable(session: Session, name: str, app: AppOnChain) -> None:
     """Raise unless the operators would sign for an app, and for those that its fields fix."""
     assert app.pool is not None
     check_app_keys(session, app.description.compiled)
-    if not app.pool.spendable(app.context.height, unconfirmed=False):
+    if not app.pool.is_spendable(app.context.height, unconfirmed=False):
         raise ChainFull(
             f"{name} was deployed a moment ago, and no block has it yet", hint=WAIT_FOR_BLOCK_HINT
         )
@@ -93,7 +94,9 @@ def _check_app_usable(session: Session, name: str, app: AppOnChain) -> None:
         session, app.description, app.pool_fields
     ).items():
         if field_index in app.peers:
-            _check_app_usable(session, session.labels.show(peer.token), app.peers[field_index])
+            _check_app_usable(
+                session, session.labels.format_token(peer.token), app.peers[field_index]
+            )
         else:
             _require_description(session, peer)
 

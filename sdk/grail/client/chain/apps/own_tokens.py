@@ -79,7 +79,7 @@ def check_minters(name: str, app: AppOnChain) -> None:
             hint="do not use this app: it was not deployed by a standard wallet",
         )
     for minter in _iter_minters(app):
-        if minter.pool and not minter.pool.spendable(app.context.height, unconfirmed=False):
+        if minter.pool and not minter.pool.is_spendable(app.context.height, unconfirmed=False):
             raise ChainFull(
                 f"{name} was deployed a moment ago, and no block has it yet",
                 hint=WAIT_FOR_BLOCK_HINT,

@@ -11,7 +11,7 @@ def index_app_owners(session: Session) -> dict[int, tuple[str, bytes | None]]:
     """Return the name and the script of each named app that can own, by its number as an owner."""
     owners: dict[int, tuple[str, bytes | None]] = {}
     for name in session.labels.names:
-        token = session.labels.known(name)
+        token = session.labels.get_known_app(name)
         bundle = None if token is None else session.ledger.bundles.get(token.vk)
         if token is not None and bundle is not None and bundle.receives:
             for script in session.ledger.record.guarded(token.contract, session.network):
@@ -21,7 +21,7 @@ def index_app_owners(session: Session) -> dict[int, tuple[str, bytes | None]]:
 
 def find_app_by_name(session: Session, name: object) -> Contract | None:
     """Return the app that a string from the CLI or web UI names, unless a wallet has the name."""
-    if not isinstance(name, str) or (token := session.labels.known(name.strip())) is None:
+    if not isinstance(name, str) or (token := session.labels.get_known_app(name.strip())) is None:
         return None
     bundle = session.ledger.bundles.get(token.vk)
     if bundle is None or not bundle.receives:

@@ -39,7 +39,7 @@ def find_payee_script(session: Session, app_name: str, owner: int) -> bytes:
     """Return the script of an owner whom an app pays. Raises `InvalidInput` if there is none."""
     if not owner:
         raise make_no_owner_error(app_name)
-    if script := session.ledger.owner_script(owner):
+    if script := session.ledger.find_owner_script(owner):
         return script
     if script := owner_here(owner, session.store, session.network.chain):
         return script
@@ -85,9 +85,9 @@ def _iter_app_payments(session: Session, calls: Sequence[Planned | Called]) -> I
             if (script := scripts.get(owner)) is not None:
                 app = apps[script]
                 yield AppPayment(
-                    labels.show(app.token),
+                    labels.format_token(app.token),
                     owner,
-                    SATS_DENOMINATION if token is None else labels.denomination(token),
+                    SATS_DENOMINATION if token is None else labels.get_denomination(token),
                     units,
                     is_acting=app in acting_apps,
                     can_receive=ledger.bundles[app.vk].receives,
@@ -99,11 +99,11 @@ def _iter_app_payments(session: Session, calls: Sequence[Planned | Called]) -> I
 def iter_payments(call: Planned | Called) -> Iterator[tuple[int, App | None, int]]:
     """Yield the owner, the token and the units of each payment. None stands for sats."""
     outcome = call.outcome
-    main_fields = [outcome.value(terms) for terms in outcome.way.main_utxo_after.fields]
+    main_fields = [outcome.evaluate_terms(terms) for terms in outcome.way.main_utxo_after.fields]
     for payment in outcome.way.payments:
-        owner = outcome.value(payment.to)
-        yield owner, None, outcome.value(payment.sats) - CARRIER
-        for token, units in call.app.units(outcome, payment.units, main_fields).items():
+        owner = outcome.evaluate_terms(payment.to)
+        yield owner, None, outcome.evaluate_terms(payment.sats) - CARRIER
+        for token, units in call.app.evaluate_units(outcome, payment.units, main_fields).items():
             yield owner, token, units
 
 
@@ -134,10 +134,10 @@ def _iter_state_leaves(app: AppOnChain) -> Iterator[Leaf]:
 def check_plain_payment(session: Session, script: bytes, token: App | None, units: int) -> None:
     """Raise `InvalidInput` if `script` is the address of an app that never collects this token."""
     app = find_payable_apps(session.ledger).get(script)
-    show = session.labels.show
+    show = session.labels.format_token
     if app is not None and not _can_collect(session.ledger, app, script, token):
         amount_text = format_amount(
-            units, "sats" if token is None else session.labels.denomination(token)
+            units, "sats" if token is None else session.labels.get_denomination(token)
         )
         report_lost_payment("this wallet", show(app.token), amount_text, is_user_chosen=True)
 
@@ -151,7 +151,7 @@ def _can_collect(ledger: Ledger, app: Contract, script: bytes, token: App | None
     fields = [ref for ref in refs if isinstance(ref, FieldRef)]
     if token is None or not fields:
         return False
-    states = (coin.charms.get(app.nft) for coin in ledger.coins(script))
+    states = (coin.charms.get(app.nft) for coin in ledger.list_coins(script))
     main_state = next((state for state in states if kind_of(state) == 0), None)
     if main_state is None or any(ref.kind for ref in fields):  # another coin may name any token
         return True

@@ -43,7 +43,7 @@ async def rebuild_app(
     """Rebuild and store an app from its class. Raises `InvalidInput` if its vk differs."""
     from grail.contract.pipeline.pooled_compiler import describe
 
-    label = session.labels.show(contract.token)
+    label = session.labels.format_token(contract.token)
     try:
         description = describe(app)
     except InvalidInput as exc:
@@ -154,7 +154,7 @@ async def _find_missing_vks(session: Session, contract: Contract) -> set[bytes]:
     descriptions = dict[bytes, Description | None]()
     for member in family.iter_family_members(ledger, contract, descriptions.get):
         if member.vk is None:
-            missing |= ledger.missing_bundles()
+            missing |= ledger.find_missing_bundles()
         elif member.parent is None:
             descriptions[member.vk] = known_apps.opened.get(member.vk)
         else:

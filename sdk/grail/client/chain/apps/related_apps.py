@@ -36,7 +36,8 @@ def find_peer_contracts(
     """Return the known apps that a main UTXO's fields name, by the field's index."""
     names = [name for name, _ in description.main_utxo.fields]
     tokens = {
-        index: session.ledger.token(fields[index]) for index in map(names.index, description.apps)
+        index: session.ledger.find_token(fields[index])
+        for index in map(names.index, description.apps)
     }
     return {index: token.contract for index, token in tokens.items() if token is not None}
 
@@ -45,7 +46,7 @@ def find_app_values(
     session: Session, description: Description, fields: Sequence[int]
 ) -> list[Contract]:
     """Return the known apps that are now the values of a main UTXO's fields."""
-    tokens = (session.ledger.token(fields[index]) for index in description.amounts.app_fields)
+    tokens = (session.ledger.find_token(fields[index]) for index in description.amounts.app_fields)
     return [token.contract for token in tokens if token is not None]
 
 
@@ -86,7 +87,7 @@ def _explain_unconstrained_payments(
         return description if description and vk == app.vk else load_description_by_vk(session, vk)
 
     with suppress(GrailError):  # a call reports a damaged description
-        name = session.labels.show(app.token)
+        name = session.labels.format_token(app.token)
         return old_payments.explain_unconstrained_payments(
             session.ledger, name, app, get_description
         )
@@ -100,10 +101,10 @@ async def fetch_description(
 
     With `with_bundle`, a missing bundle is fetched too. Raises `Unavailable` if no host has it.
     """
-    hosts = session.ranked(session.context().roster.keys)
+    hosts = session.open_transport(session.context().roster.keys)
     if with_bundle and contract.vk not in session.ledger.bundles:
         for fetched_bundle in await session.known_apps.fetch_bundles([contract.vk], hosts):
-            session.ledger.learn(fetched_bundle)
+            session.ledger.add_bundle(fetched_bundle)
         session.known_apps.check_answered(contract.vk, hosts)
         await session.refresh()
     bundle = session.ledger.bundles.get(contract.vk)
@@ -129,7 +130,7 @@ async def check_app_field_classes(
     peers = dict[int, Contract]()
     fields = [name for name, _ in app.main_utxo.fields]
     for name, expected in app.apps.items():
-        token = session.ledger.token(arguments[name])
+        token = session.ledger.find_token(arguments[name])
         description = None if token is None else await fetch_description(session, token.contract)
         if (
             token is None
@@ -161,11 +162,11 @@ async def check_app_value_interfaces(
     for name, interface in get_app_value_fields(app).items():
         if number := arguments.get(name):
             await session.refresh()
-            token = session.ledger.token(number)
+            token = session.ledger.find_token(number)
             description = token and await fetch_description(
                 session, token.contract, with_bundle=True
             )
-            label = session.labels.show(token) if token else f"{number:064x}"
+            label = session.labels.format_token(token) if token else f"{number:064x}"
             check_app_offers(
                 f"deploy: {name}", interface, label, description.offers if description else None
             )
@@ -225,17 +226,18 @@ def get_app_owner_script(session: Session, owner: object) -> bytes | None:
     bundle = session.ledger.bundles.get(owner.vk)
     if bundle is None or not bundle.receives:
         raise InvalidInput(
-            f"{session.labels.show(owner.token)} cannot be an owner: it neither calls other apps "
+            f"{session.labels.format_token(owner.token)} cannot be an owner: "
+            "it neither calls other apps "
             "nor collects payments, so what it owns would be lost",
             hint="pass a wallet, or an app with an action that uses tx.call or tx.collect",
         )
-    if session.ledger.token(owner.token.fe) is None:
+    if session.ledger.find_token(owner.token.fe) is None:
         raise InvalidInput(
             "got an app of another network as an owner, or one whose deployment was undone: what "
             "it owns would be lost",
             hint="pass an app of this network: net.app(name)",
         )
-    return session.context().guard(owner).script_pubkey
+    return session.context().get_guarded_address(owner).script_pubkey
 
 
 def rewind_to_confirmed(session: Session, app: AppOnChain) -> AppOnChain:
@@ -245,7 +247,7 @@ def rewind_to_confirmed(session: Session, app: AppOnChain) -> AppOnChain:
     outpoint = block_state.in_block(session, app.contract.nft, main_utxo.outpoint, or_own=True)
     if (
         outpoint != main_utxo.outpoint
-        and (tx := session.ledger.ever_seen(outpoint.txid)) is not None
+        and (tx := session.ledger.get_seen_tx(outpoint.txid)) is not None
     ):
         charms = block_state.get_output_charms(session, outpoint)
         main_utxo = replace(
@@ -263,7 +265,7 @@ def rewind_to_confirmed(session: Session, app: AppOnChain) -> AppOnChain:
 def list_waiting_payments(session: Session, app: AppOnChain) -> list[tuple[App | None, int, Coin]]:
     """Return each payment at an app's address with its token (None for sats) and its amount."""
     payments: list[tuple[App | None, int, Coin]] = []
-    for coin in session.ledger.coins(app.script):
+    for coin in session.ledger.list_coins(app.script):
         match [*coin.charms]:
             case [] if coin.sats > CARRIER:
                 payments.append((None, coin.sats - CARRIER, coin))
@@ -279,15 +281,17 @@ def select_payments_to_collect(session: Session, app: AppOnChain) -> tuple[Coin,
     """
     ledger = session.ledger
     max_ancestors = session.configuration.places(1)
-    ancestors = ledger.unconfirmed_below([app.pool.outpoint] if app.pool else [])
+    ancestors = ledger.find_unconfirmed_sources([app.pool.outpoint] if app.pool else [])
     by_token: dict[App | None, list[Coin]] = defaultdict(list)
     for token, _, coin in sorted(
         list_waiting_payments(session, app), key=lambda payment: -payment[1]
     ):
         if len(by_token[token]) == MAX_COLLECTED:
             continue
-        combined = ancestors | ledger.unconfirmed_below([coin.outpoint])
-        if len(combined) <= max_ancestors and coin.spendable(app.context.height, unconfirmed=False):
+        combined = ancestors | ledger.find_unconfirmed_sources([coin.outpoint])
+        if len(combined) <= max_ancestors and coin.is_spendable(
+            app.context.height, unconfirmed=False
+        ):
             by_token[token].append(coin)
             ancestors = combined
     return tuple(coin for coins in by_token.values() for coin in coins)

@@ -117,7 +117,7 @@ class UnusedAddressCheck:
 
     def _build_warning(self, place: str, owners: Sequence[int], danger: str) -> AppWarning:
         ledger = self._session.ledger
-        script = ledger.owner_script(owners[0])
+        script = ledger.find_owner_script(owners[0])
         address = f"hash {owners[0]:064x}"
         if script is not None:
             with suppress(InvalidInput):  # a signed message may name any script
@@ -142,7 +142,7 @@ def _read_journal(call: Planned | Called) -> list[tuple[Shape, Numbers]]:
     if journal is None:
         return []
     return journal.read(
-        [call.outcome.value(terms) for terms in call.outcome.way.main_utxo_after.fields]
+        [call.outcome.evaluate_terms(terms) for terms in call.outcome.way.main_utxo_after.fields]
     )
 
 
@@ -166,7 +166,7 @@ def _iter_coin_owners(call: Planned | Called) -> Iterator[int]:
     """Yield the owners in all fields of the coins that a call creates."""
     for coin in call.outcome.way.coins:
         coin_class = call.app.description.coins[coin.kind]
-        fields = join_field_pieces(coin_class.means, map(call.outcome.value, coin.fields))
+        fields = join_field_pieces(coin_class.means, map(call.outcome.evaluate_terms, coin.fields))
         yield from collect_numbers(iter_field_leaves(coin_class, fields), OWNER)
 
 
@@ -182,7 +182,9 @@ def _read_coins(call: Planned | Called, slot: OwnerSlot) -> Iterator[_StoredOwne
             before.add(slot.read_owner(join_field_pieces(means, numbers)))
     for coin in call.outcome.way.coins:
         if coin.kind == slot.table:
-            owner = slot.read_owner(join_field_pieces(means, map(call.outcome.value, coin.fields)))
+            owner = slot.read_owner(
+                join_field_pieces(means, map(call.outcome.evaluate_terms, coin.fields))
+            )
             yield _StoredOwner(owner, is_new=owner not in before)
 
 

@@ -27,7 +27,7 @@ def public_key(self: SigningWallet, app: Any) -> str:
     for a key that the deployment needs. Raises `InvalidInput`.
     """
     name = messages.get_app_class_name(app) or require_deployed_app(self, app).description.name
-    return messages.derive_public_key(self.account.message_secret(name))
+    return messages.derive_public_key(self.account.derive_message_secret(name))
 
 
 def sign(self: SigningWallet, app: Any, message: object, /, **fields: object) -> str:
@@ -42,7 +42,7 @@ def sign(self: SigningWallet, app: Any, message: object, /, **fields: object) ->
         deployed_app.reader,
         (deployed_app.contract.fe, fe(self.session.network.id)),
     )
-    return messages.sign_message(self.account.message_secret, app_info, message, fields)
+    return messages.sign_message(self.account.derive_message_secret, app_info, message, fields)
 
 
 def require_deployed_app(wallet: SigningWallet, app: object) -> AsyncDeployedApp:

@@ -132,9 +132,9 @@ class DryRuns:
         market, side = hop
         try:
             with self._budget.charge_measurement([market]):
-                sender_market = build_current_market(self._apps[market.contract], sender).between(
-                    *market.pair
-                )
+                sender_market = build_current_market(
+                    self._apps[market.contract], sender
+                ).select_pair(*market.pair)
                 actual = sender_market.sell(side, fill.offered)
         except Exception:  # noqa: BLE001 -- as in `_can_execute_trade`
             return False

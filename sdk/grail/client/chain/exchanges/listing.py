@@ -35,7 +35,7 @@ _description_caches: WeakKeyDictionary[Session, Bounded[bytes, tuple[Description
 async def list_exchanges(session: Session) -> list[AsyncDeployedApp]:
     """The exchanges whose descriptions are available, and whose keys the network accepts."""
     await session.refresh()
-    contracts = sorted(session.ledger.contracts(), key=bytes)
+    contracts = sorted(session.ledger.list_contracts(), key=bytes)
     candidates = [contract for contract in contracts if _has_two_tokens(session, contract)]
     cache = _description_caches.setdefault(session, Bounded(MAX_CACHED_BYTES))
     # A large exchange pushes others out of the cache. They must stay in this list.
@@ -71,7 +71,7 @@ def _has_two_tokens(session: Session, contract: Contract) -> bool:
     mints = bundle is not None and any(
         TOKEN in action.changes for action in bundle.actions.values()
     )
-    return sum(ledger.token(token_id) is not None for token_id in ids) + mints >= 2
+    return sum(ledger.find_token(token_id) is not None for token_id in ids) + mints >= 2
 
 
 async def _fetch_descriptions(session: Session, contracts: Iterable[Contract]) -> None:
@@ -79,7 +79,7 @@ async def _fetch_descriptions(session: Session, contracts: Iterable[Contract]) -
     if bundles := [
         ledger.bundles[contract.vk] for contract in contracts if contract.vk in ledger.bundles
     ]:
-        hosts = session.ranked(session.context().roster.keys)
+        hosts = session.open_transport(session.context().roster.keys)
         await session.known_apps.fetch_missing_descriptions(bundles, hosts, ledger.height)
 
 

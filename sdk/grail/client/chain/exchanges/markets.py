@@ -64,7 +64,7 @@ async def find_exchange(session: Session, contract: Contract) -> AsyncDeployedAp
     await session.refresh()
     bundle = session.ledger.bundles.get(contract.vk)
     if bundle is not None and bundle.about is None and contract.vk not in session.apps.pools:
-        raise make_not_an_exchange_error(session.labels.show(contract.token))
+        raise make_not_an_exchange_error(session.labels.format_token(contract.token))
     app = await find_app(session, contract)
     get_pair_sales(app.description, app.name)
     return app
@@ -77,7 +77,7 @@ async def list_markets(session: Session) -> list[Quotes]:
     budget = make_search_budget(apps)
     for app in apps:
         with suppress(GrailError):
-            markets += map(budget.limit_market, build_current_market(app).each_pair())
+            markets += map(budget.limit_market, build_current_market(app).list_pair_markets())
     return markets
 
 
@@ -88,12 +88,12 @@ def make_search_budget(apps: Iterable[AsyncDeployedApp]) -> SearchBudget:
 
 def build_current_market(app: AsyncDeployedApp, sender: bytes = b"") -> Quotes:
     """An exchange at the last refresh, as it treats this sender. Raises `InvalidInput`."""
-    return build_market_at(app, app.now(), sender)
+    return build_market_at(app, app.get_chain_state(), sender)
 
 
 def snapshot_market(app: AsyncDeployedApp) -> Quotes:
     """As `build_current_market`, with a copy of the app's maps for later use in any thread."""
-    return build_market_at(app, snapshot_chain(app.now()))
+    return build_market_at(app, snapshot_chain(app.get_chain_state()))
 
 
 def snapshot_chain(chain: AppOnChain) -> AppOnChain:
@@ -255,7 +255,7 @@ def build_swap_call(
 def _list_price_inputs(app: AsyncDeployedApp, sale: Sale, prices: TradePrices) -> dict[str, int]:
     inputs = dict[str, int]()
     for name, price in prices.get(sale).items():
-        inputs |= sale.method.types[name].inputs(name, price, app.reader)
+        inputs |= sale.method.types[name].build_private_inputs(name, price, app.reader)
     return inputs
 
 
@@ -280,25 +280,33 @@ def _simulate_trade(  # noqa: PLR0917 -- all but the last two are bound
     inputs = sale.build_arguments(pair[side].fe, units, pair[1 - side].fe)
     request = Asked(sale.method, private=inputs | _list_price_inputs(app, sale, prices))
     try:
-        outcome = chain.ask(request, sender)
+        outcome = chain.compute_outcome(request, sender)
     except Unsatisfied as exc:
         exc.call = _record_rejection(app, chain, request, sender) or exc.call
         raise
     coins = outcome.way.coins
     sender_id = script_fe(sender)
     payments = [
-        payment for payment in outcome.way.payments if outcome.value(payment.to) != sender_id
+        payment
+        for payment in outcome.way.payments
+        if outcome.evaluate_terms(payment.to) != sender_id
     ]
-    coin_units = [chain.units(outcome, coin.units, chain.pool_fields) for coin in coins]
-    payment_units = [chain.units(outcome, payment.units, chain.pool_fields) for payment in payments]
+    coin_units = [chain.evaluate_units(outcome, coin.units, chain.pool_fields) for coin in coins]
+    payment_units = [
+        chain.evaluate_units(outcome, payment.units, chain.pool_fields) for payment in payments
+    ]
     flows = Counter(
-        {token: main_utxo.units(token) for token in (*chain.known_tokens(), app.contract.token)}
+        {
+            token: main_utxo.units(token)
+            for token in (*chain.find_known_tokens(), app.contract.token)
+        }
     )
     flows[app.contract.token] += outcome.minted
     for amounts in (*coin_units, *payment_units):
         flows.subtract(amounts)
     sats = sum(
-        outcome.value(terms) for terms in [c.sats for c in coins] + [p.sats for p in payments]
+        outcome.evaluate_terms(terms)
+        for terms in [c.sats for c in coins] + [p.sats for p in payments]
     )
     sats = sats - main_utxo.sats
     new_outputs = len(coins) - 1 + len(payments)
@@ -317,7 +325,7 @@ def _simulate_trade(  # noqa: PLR0917 -- all but the last two are bound
         (coin_units[0].get(pair[0], 0), coin_units[0].get(pair[1], 0)),
         lambda: build_circuit_market(
             app, apply_outcome(chain, outcome, coin_units[0]), sender, prices
-        ).between(*pair),
+        ).select_pair(*pair),
         sats=max(sats, 0),
         carriers=CARRIER * new_outputs,
         takes_more=any(n < 0 for token, n in flows.items() if token not in pair),
@@ -342,7 +350,7 @@ def _record_rejection(
     if plain is not None and chain.description.python is None:
         description = replace(chain.description, python=plain)
         try:
-            replace(chain, description=description).ask(request, sender)
+            replace(chain, description=description).compute_outcome(request, sender)
         except Unsatisfied as exc:
             return cast(Recorded, exc.call)
     return None
@@ -367,7 +375,7 @@ def apply_outcome(chain: AppOnChain, outcome: Outcome, holdings: dict[App, int])
         chain.contract.nft: chain.state(outcome, 0, main_output.fields),
         **holdings,
     }
-    output = replace(main_utxo.output, sats=outcome.value(main_output.sats))
+    output = replace(main_utxo.output, sats=outcome.evaluate_terms(main_output.sats))
     return chain.after(outcome, replace(main_utxo, outpoint=NO_COIN, output=output, charms=charms))
 
 

@@ -96,7 +96,7 @@ class PastPrices:
         if version is None:
             return None
         stage = version.stage
-        chain = _rewind_to_block(session, app.now(), version)
+        chain = _rewind_to_block(session, app.get_chain_state(), version)
         with suppress(GrailError):
             prices = self._sign_past_prices(chain, stage) if self._takes_prices else None
             if self._only_known:
@@ -146,6 +146,6 @@ def _compute_known_price(
 
 def _rewind_to_block(session: Session, chain: AppOnChain, version: MainVersion) -> AppOnChain:
     """As `rewind_app`, and also at the height after the version's block."""
-    if (height := session.ledger.confirmed_at(version.txid)) is not None:
+    if (height := session.ledger.get_confirmation_height(version.txid)) is not None:
         chain = replace(chain, context=replace(chain.context, height=height + 1))
     return rewind_app(session, chain, version)

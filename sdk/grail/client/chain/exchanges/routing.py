@@ -77,7 +77,7 @@ async def find_route(
     """
     labels = session.labels
     height = (await session.refresh()).height
-    token_pair = (labels.token(give), labels.token(take))
+    token_pair = (labels.resolve_token(give), labels.resolve_token(take))
     size = read_route_size(labels, token_pair, units, buy)
     if among is None:
         apps = await list_exchanges(session)
@@ -89,9 +89,9 @@ async def find_route(
     unconfirmed = list[Quotes]()
     for app in sorted(apps, key=lambda app: bytes(app.contract)):
         with suppress(GrailError):
-            pool = app.now().pool
-            is_usable = pool is not None and pool.spendable(height, unconfirmed=False)
-            (usable if is_usable else unconfirmed).extend(build_market(app).each_pair())
+            pool = app.get_chain_state().pool
+            is_usable = pool is not None and pool.is_spendable(height, unconfirmed=False)
+            (usable if is_usable else unconfirmed).extend(build_market(app).list_pair_markets())
     budget = make_search_budget(apps if among is None else ())
     rate = session.fee_rate(fee_rate)
     if among is not None:  # the user says that these are exchanges
@@ -142,7 +142,7 @@ async def quote_route_through(
     apps = [await find_exchange(session, pool) for pool in read_pools(labels, pools)]
     check_path_fits_one_swap(apps)
     markets = [*map(snapshot_market, apps)]
-    hops = build_hops(markets, labels.token(give), read_output_tokens(labels, get))
+    hops = build_hops(markets, labels.resolve_token(give), read_output_tokens(labels, get))
 
     def measure_route() -> Route:
         return build_route(quote_path(hops, size, buying=buying), size if buying else None, labels)
@@ -168,7 +168,7 @@ async def find_output_token(
     labels = session.labels
     apps = [await find_exchange(session, pool) for pool in read_pools(labels, pools)]
     markets = [build_current_market(app) for app in apps]
-    return build_hops(markets, labels.token(give), read_output_tokens(labels, get))[-1].take
+    return build_hops(markets, labels.resolve_token(give), read_output_tokens(labels, get))[-1].take
 
 
 async def swap_along(wallet: Payer, order: Order, options: SendOptions) -> SwapReceipt:
@@ -185,7 +185,7 @@ async def swap_along(wallet: Payer, order: Order, options: SendOptions) -> SwapR
 
     path = build_hops(load_markets(), order.give, order.gets)
     quotes = list[PathQuote]()
-    names = [labels.show(token) for token in (order.give, *(hop.take for hop in path))]
+    names = [labels.format_token(token) for token in (order.give, *(hop.take for hop in path))]
     identity = [[*map(bytes, order.pools)], str(order.give), order.written_size, order.buying]
     identity += [str(hop.take) for hop in path if hop.market.siblings]
     intent = make_intent("swap", identity, once)
@@ -215,7 +215,11 @@ async def swap_along(wallet: Payer, order: Order, options: SendOptions) -> SwapR
         expected = order.make_expected_result(
             order.shown or initial_quotes[0], names, session.ledger.height
         )
-    sats = order.size if names[-1 if order.buying else 0] == labels.show(session.zkbtc.token) else 0
+    sats = (
+        order.size
+        if names[-1 if order.buying else 0] == labels.format_token(session.zkbtc.token)
+        else 0
+    )
     limits = order.make_limits(FeeLimit(fee_limit, sats), expected)
     actions = [(app, sale.method.name) for app, sale in zip(apps_with_classes, sales, strict=True)]
     if fee_rate is None and order.shown is not None:

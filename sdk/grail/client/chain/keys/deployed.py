@@ -140,7 +140,7 @@ async def send_keys(
     if not get_zkey_hashes(compiled.bundle):
         raise InvalidInput(f"{app.name} has no keys from a ceremony, so there is nothing to send")
     await session.refresh()
-    main_utxo = app.now().pool
+    main_utxo = app.get_chain_state().pool
     descriptions = {compiled.vk: app.description}
     assert main_utxo is not None
     results = dict[str, str]()

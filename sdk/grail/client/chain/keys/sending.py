@@ -66,7 +66,7 @@ async def upload_keys(
 ) -> SentKeys:
     """Upload the keys that each host lacks. `txid` names the app. Hosts' errors are returned."""
     keys = session.context().roster.keys
-    hosts = session.ranked(keys)
+    hosts = session.open_transport(keys)
     results = dict[int, str]()
     by_hash = {digest: zkeys[action] for action, digest in get_zkey_hashes(bundle).items()}
     app_request = apps.keep(
@@ -96,7 +96,8 @@ async def upload_keys(
             for host in range(len(keys)):
                 group.start_soon(upload_to_host, host)
     return SentKeys(
-        name, {session.file.name_of(key): results[index] for index, key in enumerate(keys)}
+        name,
+        {session.file.get_operator_name(key): results[index] for index, key in enumerate(keys)},
     )
 
 

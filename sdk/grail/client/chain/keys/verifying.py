@@ -56,7 +56,7 @@ async def verify_app(
     verifier = _FamilyVerifier(app, keys)
     descriptions = dict[bytes, Description]()
     await session.refresh()
-    label = session.labels.show(contract.token)
+    label = session.labels.format_token(contract.token)
     members = list[VerifiedMember]()
     name = "the app" if "/" in label else label
     for member in family.iter_family_members(session.ledger, contract, descriptions.get):
@@ -78,14 +78,14 @@ async def verify_app(
         if member.contract is not None:
             AppReader(
                 session, description, member_contract
-            ).now()  # raises if it is not on this network
+            ).get_chain_state()  # raises if it is not on this network
         if member.parent is None and is_desk(description) and describe(app).trades is not None:
             verifier = _FamilyVerifier(make_desk_class(app), keys)  # no file has a desk's class
         descriptions[member.vk] = description
         members.append(
             await anyio.to_thread.run_sync(verifier.verify_member, path, member, description)
         )
-    on_chain = AppReader(session, descriptions[contract.vk], contract).now()
+    on_chain = AppReader(session, descriptions[contract.vk], contract).get_chain_state()
     for problem in lookalikes.find_own_token_problems(name, on_chain):
         raise _make_mismatch_error(problem)
     if is_desk(descriptions[contract.vk]):
@@ -102,7 +102,7 @@ async def _verify_adapters(
     """Check the adapters in an app's fields, if this program has their exchanges' classes."""
     members = []
     for leaf in iter_field_leaves(app.description.main_utxo, app.pool_fields):
-        token = session.ledger.token(leaf.number or 0) if leaf.type is EXCHANGE else None
+        token = session.ledger.find_token(leaf.number or 0) if leaf.type is EXCHANGE else None
         if token is None:
             continue
         adapter = token.contract
@@ -118,7 +118,7 @@ async def _verify_adapters(
             await anyio.to_thread.run_sync(verifier.verify_adapter, path, adapter_class, deployed)
         )
         for problem in lookalikes.find_false_identity_fields(
-            path, AppReader(session, deployed, adapter).now()
+            path, AppReader(session, deployed, adapter).get_chain_state()
         ):
             raise _make_mismatch_error(problem)
         known_adapters.record_adapter_vk(session, exchange.vk, adapter.vk)

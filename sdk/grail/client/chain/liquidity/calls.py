@@ -128,7 +128,9 @@ async def open_pool(wallet: Payer, pool: Pool) -> AsyncDeployedApp:
     reject_forked_pool(pool)
     await wallet.session.refresh()
     record_handle_classes(wallet.session, pool)
-    app = attach_known_class(await find_exchange(wallet.session, wallet.labels.contract(pool)))
+    app = attach_known_class(
+        await find_exchange(wallet.session, wallet.labels.resolve_contract(pool))
+    )
     await app.open_others()
     return app
 
@@ -149,7 +151,7 @@ def read_confirmed_provider(
     app: AsyncDeployedApp, chain: AppOnChain, read_provider_at: Callable[..., Provider]
 ) -> Provider | None:
     """Return `read_provider_at` before others' unconfirmed calls; None if there are none."""
-    if (main_utxo := app.pool_in_block()) is None:
+    if (main_utxo := app.find_main_utxo_before_others()) is None:
         return None
     rewound = related_apps.rewind_to_confirmed(app.session, chain)
     return read_provider_at(chain=replace(rewound, pool=main_utxo))
@@ -235,7 +237,7 @@ class _Call:
     def update_quote(self) -> Steps[LiquidityQuote]:
         """Return the quote for the pool's current state. Raises `Refused` beyond the limits."""
         check_deadline(self.app.session.ledger.height, self.deadline)
-        chain = self.app.now()
+        chain = self.app.get_chain_state()
         if self.latest is not None and self.latest[0] == chain:
             return self.latest[2]
         provider = self.read_provider(chain)
@@ -281,7 +283,9 @@ class _Call:
 
     def read_arguments(self) -> Arguments:
         quote = run_now(self.update_quote())
-        return self.app.reader.read(self.app.description.method(quote.action), quote.arguments, {})
+        return self.app.reader.read(
+            self.app.description.get_method(quote.action), quote.arguments, {}
+        )
 
     def check_plan(self, planned: Planned) -> None:
         assert self.latest is not None
@@ -304,7 +308,9 @@ class _Call:
             planned = self.plans[-1]
             label = f"{self.app.name}: {quote.action}"
             compare = partial(check_action, label=label, slippage=max(slippage, OLD_SLIPPAGE))
-            FirstQuoteLimit(Quoted.of(planned, self.app.views(planned.app)), compare).check(first)
+            FirstQuoteLimit(Quoted.of(planned, self.app.make_decoder(planned.app)), compare).check(
+                first
+            )
 
 
 async def send_request(

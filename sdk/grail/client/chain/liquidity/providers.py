@@ -71,7 +71,9 @@ class CircuitRunner:
 
     def _advance(self, planned: Planned) -> Runner:
         chain, outcome = self.chain, planned.outcome
-        holdings = chain.units(outcome, outcome.way.main_utxo_after.units, chain.pool_fields)
+        holdings = chain.evaluate_units(
+            outcome, outcome.way.main_utxo_after.units, chain.pool_fields
+        )
         return replace(self, chain=apply_outcome(chain, outcome, holdings))
 
 
@@ -108,7 +110,7 @@ def read_provider(
     shown_app = app
     app_at_start, earlier_plans = split_earlier_steps(app)
     app = attach_known_class(app_at_start)
-    chain = chain or (shown_app if earlier_plans else app).now()
+    chain = chain or (shown_app if earlier_plans else app).get_chain_state()
     plain = app.description.python
     runner: Runner
     if plain is not None and (rules.declared.positions or can_quote_by_class(plain)):
@@ -147,7 +149,7 @@ def _find_earlier_price(app: AsyncDeployedApp, script: bytes) -> ReferencePrice 
     for before, after in _list_recent_moves(app):
         if script not in _list_payers(after):
             with suppress(GrailError):
-                chain = rewind_app(app.session, app.now(), before)
+                chain = rewind_app(app.session, app.get_chain_state(), before)
                 if price := build_market_at(app, chain).price:
                     return ReferencePrice(price)
     return None
@@ -158,9 +160,9 @@ def list_recent_calls(app: AppReader, plain: PlainApp) -> list[RecentCall]:
     ledger = app.session.ledger
     return [
         RecentCall(
-            ledger.confirmed_at(after.txid) or ledger.height + 1,
+            ledger.get_confirmation_height(after.txid) or ledger.height + 1,
             {*map(script_fe, _list_payers(after))},
-            read_main_utxo(rewind_app(app.session, app.now(), before), plain),
+            read_main_utxo(rewind_app(app.session, app.get_chain_state(), before), plain),
         )
         for before, after in _list_recent_moves(app)
     ]
@@ -172,7 +174,7 @@ def _list_recent_moves(app: AppReader) -> list[tuple[MainVersion, MainVersion]]:
     versions = []
     for version in iter_main_versions(app):
         versions.append(version)
-        height = ledger.confirmed_at(version.txid)
+        height = ledger.get_confirmation_height(version.txid)
         if height is not None and height <= ledger.height - RECENT_BLOCKS:
             break
     return list(pairwise(reversed(versions)))
@@ -195,7 +197,7 @@ def _list_coins(app: AppReader, chain: AppOnChain, plain: PlainApp) -> list[Plai
 def find_deploy(app: AppReader, plain: PlainApp) -> Deploy:
     """Return the deploy of an app with the class `plain`. This walks through its whole history."""
     [version] = deque(iter_main_versions(app), maxlen=1)
-    main_utxo = read_main_utxo(rewind_app(app.session, app.now(), version), plain)
+    main_utxo = read_main_utxo(rewind_app(app.session, app.get_chain_state(), version), plain)
     return Deploy(main_utxo, {*map(script_fe, _list_payers(version))})
 
 
@@ -205,6 +207,6 @@ async def fetch_liquidity_chart(
     """As `build_liquidity_chart`, for a pool of a real network."""
     await session.refresh()
     record_handle_classes(session, pool)
-    app = await find_exchange(session, session.labels.contract(pool))
+    app = await find_exchange(session, session.labels.resolve_contract(pool))
     await app.open_others()
     return await run_yielding(build_liquidity_chart(read_provider(app), prices, position))

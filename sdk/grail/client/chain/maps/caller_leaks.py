@@ -64,7 +64,7 @@ def _accepts_other_secrets(session: Session, planned: Planned, what: str) -> boo
 def _summarize_results(planned: Planned) -> object:
     outcome = planned.outcome
     coin_class = planned.app.description.coins[0]
-    pieces = map(outcome.value, outcome.way.main_utxo_after.fields)
+    pieces = map(outcome.evaluate_terms, outcome.way.main_utxo_after.fields)
     leaves = list(iter_field_leaves(coin_class, join_field_pieces(coin_class.means, pieces)))
     for write in outcome.writes:
         leaves += iter_row_leaves(write.shape.values, write.new)
@@ -87,19 +87,19 @@ def _find_uses(session: Session, scripts: Collection[bytes]) -> set[Txid]:
     """
     ledger = session.ledger
     txids = set()
-    for tx in ledger.newest():
+    for tx in ledger.iter_newest_first():
         for vout, output in enumerate(tx.outputs):
             if output.script in scripts:
                 if not _is_from_faucet(session, tx):
                     txids.add(tx.txid)
-                if spender := ledger.spender(OutPoint(tx.txid, vout)):
+                if spender := ledger.get_spender(OutPoint(tx.txid, vout)):
                     txids.add(spender)
     return txids
 
 
 def _is_from_faucet(session: Session, tx: Tx) -> bool:
     outpoint = tx.inputs[0].outpoint
-    parent = session.ledger.ever_seen(outpoint.txid)
+    parent = session.ledger.get_seen_tx(outpoint.txid)
     if parent is None or not session.mines:
         return False
-    return parent.outputs[outpoint.vout].script == session.faucet().script
+    return parent.outputs[outpoint.vout].script == session.load_faucet().script

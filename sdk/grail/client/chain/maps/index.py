@@ -89,7 +89,9 @@ class MapIndex:
 
     def _replay_writes(self, session: Session, coins: Sequence[OutPoint]) -> None:
         trees = {tree.shape.name: tree for tree in self._trees}
-        confirmed = (c for c in reversed(coins) if session.ledger.confirmed_at(c.txid) is not None)
+        confirmed = (
+            c for c in reversed(coins) if session.ledger.get_confirmation_height(c.txid) is not None
+        )
         last_confirmed = next(confirmed, None)
         start = next(reversed(self._checkpoints))
         state = None if start is None else self._read_state(session, start)
@@ -125,7 +127,7 @@ class MapIndex:
 
         Each action replaces the journal, so the writes of earlier stages are only in these.
         """
-        if (tx := session.ledger.ever_seen(txid)) is None:
+        if (tx := session.ledger.get_seen_tx(txid)) is None:
             raise self._make_missing_history_error()
         states = (
             charms.get(self._contract.nft)
@@ -143,7 +145,7 @@ class MapIndex:
 
     def _find_previous_outpoint(self, session: Session, coin: OutPoint) -> OutPoint | None:
         """Return the main UTXO that this coin's transaction has spent, if there is one."""
-        tx = session.ledger.ever_seen(coin.txid)
+        tx = session.ledger.get_seen_tx(coin.txid)
         nft = self._contract.nft
         if tx is None:
             raise self._make_missing_history_error()

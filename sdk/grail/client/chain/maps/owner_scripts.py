@@ -19,5 +19,5 @@ def store_owner_scripts(
         for entry in parsed.entries:
             leaves = iter_row_leaves(parsed.shape.columns, (*entry.key, *entry.values))
             numbers.update(collect_numbers(leaves, OWNER))
-    scripts = (session.ledger.owner_script(number) for number in numbers if number >> 128)
+    scripts = (session.ledger.find_owner_script(number) for number in numbers if number >> 128)
     session.known_apps.save_owners(vk, filter(None, scripts))

@@ -118,7 +118,7 @@ def _list_fields(call: Planned | Called) -> list[int]:
     journal = call.app.description.journal
     count = len(main_utxo.fields) - (len(journal.fields) if journal else 0)
     fields = *main_utxo.fields[:count], *(field for coin in coins for field in coin.fields)
-    return [*map(call.outcome.value, fields)]
+    return [*map(call.outcome.evaluate_terms, fields)]
 
 
 def _check_fee_reserve(planned: Planned, funding: Purse) -> None:

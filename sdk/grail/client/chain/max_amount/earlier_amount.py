@@ -36,7 +36,7 @@ def find_earlier_amount(
     for job in jobs:
         own_inputs = [at for at in job.spends if _is_own_token_coin(session, at, script, token)]
         # Without a key, the user has ended that call by spending its tokens, and this one is new.
-        if once is None and not all(map(ledger.coin, own_inputs)):
+        if once is None and not all(map(ledger.get_coin, own_inputs)):
             continue
         if given := _count_given_units(session, job.psbt.tx, own_inputs, script, token):
             amounts.append(given)

@@ -23,10 +23,10 @@ async def list_map_entries(session: Session, script: bytes) -> list[str]:
     ledger = session.ledger
     labels = session.labels
     owner = script_fe(script)
-    named_apps = {app for app in ledger.contracts() if labels.is_named_here(app.token)}
+    named_apps = {app for app in ledger.list_contracts() if labels.is_named_here(app.token)}
     texts = list[str]()
     for app in named_apps.union(_iter_called_apps(ledger, script)):
-        name = abbreviate_id(labels.show(app.token))
+        name = abbreviate_id(labels.format_token(app.token))
         try:
             if (description := await fetch_description(session, app)) is None:
                 continue
@@ -39,11 +39,11 @@ async def list_map_entries(session: Session, script: bytes) -> list[str]:
 
 
 def _iter_called_apps(ledger: Ledger, script: bytes) -> Iterator[Contract]:
-    for tx in ledger.newest():
+    for tx in ledger.iter_newest_first():
         spent_scripts = (
             parent.outputs[txin.outpoint.vout].script
             for txin in tx.inputs
-            if (parent := ledger.ever_seen(txin.outpoint.txid)) is not None
+            if (parent := ledger.get_seen_tx(txin.outpoint.txid)) is not None
         )
         if script in spent_scripts:
             for stage in list_stages(ledger, tx):

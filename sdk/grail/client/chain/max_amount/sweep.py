@@ -98,12 +98,20 @@ async def _list_other_holdings(wallet: MoneyOwner) -> list[str]:
     labels = wallet.labels
     texts = []
     for money in await list_money_elsewhere(wallet):
-        place = "" if money.app is None else f" in {abbreviate_id(labels.show(money.app.token))}"
+        place = (
+            ""
+            if money.app is None
+            else f" in {abbreviate_id(labels.format_token(money.app.token))}"
+        )
         texts.append(money.text + place)
     texts += await list_map_entries(wallet.session, wallet.account.script)
     holdings = wallet.get_known_balance()
     for tokens in (holdings.balance.tokens, holdings.dropped.tokens, holdings.unchecked):
-        for token in sorted(tokens, key=labels.show):
-            texts.append(format_amount(tokens[token], abbreviate_token(labels.denomination(token))))
-    texts += (f"an NFT of {abbreviate_id(labels.show(app))}" for app in holdings.balance.nfts)
+        for token in sorted(tokens, key=labels.format_token):
+            texts.append(
+                format_amount(tokens[token], abbreviate_token(labels.get_denomination(token)))
+            )
+    texts += (
+        f"an NFT of {abbreviate_id(labels.format_token(app))}" for app in holdings.balance.nfts
+    )
     return texts

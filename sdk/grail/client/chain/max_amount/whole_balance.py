@@ -61,7 +61,7 @@ class WholeBalance:
         self._token = SATS_DENOMINATION
         earlier_units = None
         if asset is not None:
-            self._token = abbreviate_token(wallet.labels.denomination(asset))
+            self._token = abbreviate_token(wallet.labels.get_denomination(asset))
             earlier_units = find_earlier_amount(wallet, asset, intent, with_psbts=is_trade)
         funding = self._select_funding()
         coins = funding.coins or self._list_awaited(funding)
@@ -101,7 +101,7 @@ class WholeBalance:
             others = [coin for coin in funding.waiting if coin not in awaited]
             funding = replace(funding, coins=awaited, waiting=others)
         spendable = self._count_units(funding.coins)
-        owned = [*session.held(self._script), *session.change_of_dropped(self._script)]
+        owned = [*session.list_held_coins(self._script), *session.change_of_dropped(self._script)]
         reserved = self._count_units(owned) - spendable - self._count_units(funding.waiting)
         remainder = Counter({reason: unused, RESERVED: reserved})
         for coin in funding.waiting:
@@ -109,7 +109,7 @@ class WholeBalance:
             remainder[f"in {kind}"] += self._count_units([coin])
         if self._asset is not None:
             remainder["beyond the call's first amount"] = spendable - self.initial_units
-            unchecked = session.ledger.unchecked(self._script).get(self._asset, 0)
+            unchecked = session.ledger.count_unchecked_units(self._script).get(self._asset, 0)
             remainder["from an app whose rules are missing on this machine"] = unchecked
         return describe_remainder(self._token, remainder)
 
@@ -137,7 +137,7 @@ class WholeBalance:
         funding = select_funding(self._session, self._script, self._policy, self._intent)
         funding = protect_payments(self._session, funding, lambda _: None)
         # `funding.first` may have a coin of an equal call that still runs.
-        locked = self._session.outbox.locks.locked()
+        locked = self._session.outbox.locks.read_locked_coins()
         unlocked = (coin for coin in funding.coins if coin.outpoint not in locked)
         return replace(
             funding,

@@ -41,7 +41,7 @@ from grail.wallet.tx_stages import list_made_coins, list_spent_coins
 
 def find_call_height(ledger: Ledger, stage: TxStage) -> int:
     """Return `tx.height` of a past call; without a lock time, the block before its own."""
-    confirmed_at = ledger.confirmed_at(stage.txid)
+    confirmed_at = ledger.get_confirmation_height(stage.txid)
     tip = ledger.height if confirmed_at is None else confirmed_at - 1
     return min(get_lock_height(stage.tx) or tip, tip)
 
@@ -52,7 +52,7 @@ class ChainSource(MetricSource):
     def __init__(self, app: AsyncDeployedApp, *, cached: bool = False) -> None:
         """With `cached`, results are kept by state. Raises `InvalidInput` if the app is gone."""
         self._app = app
-        self._chain = app.now()
+        self._chain = app.get_chain_state()
         self._program = program = find_program(app)
         self.has_class = program is not None
         specs: Mapping[str, MetricSpec] = {}
@@ -66,7 +66,7 @@ class ChainSource(MetricSource):
     @cached_property
     def views(self) -> CoinViews:
         """The views of the app's coins."""
-        return self._app.views(self._chain)
+        return self._app.make_decoder(self._chain)
 
     @cached_property
     def _utxos(self) -> dict[Coin, Utxo]:
@@ -83,9 +83,11 @@ class ChainSource(MetricSource):
         """Run a view method from the app's description."""
         if moment.maps is None:
             raise InvalidInput(f"past results of {spec.name} need the app's class")
-        method = self._app.description.method(spec.name)
+        method = self._app.description.get_method(spec.name)
         coins = tuple(self._utxos[coin] for coin in arguments.values())
-        return to_value(spec.name, self.views.answer(method, self._chain.ask(Asked(method, coins))))
+        return to_value(
+            spec.name, self.views.answer(method, self._chain.compute_outcome(Asked(method, coins)))
+        )
 
     def read_now(self) -> Moment:
         """Return the present moment, with unconfirmed actions."""
@@ -106,7 +108,7 @@ class ChainSource(MetricSource):
 
     def view_coin(self, coin: Coin) -> CoinView:
         """Return a coin as users see it."""
-        return self.views.of(self._utxos[coin])
+        return self.views.decode_coin(self._utxos[coin])
 
     def count_shares(self, owner: int) -> int:
         """Return an owner's balance of the app's own token."""
@@ -133,7 +135,7 @@ class ChainSource(MetricSource):
                 main_utxo,
                 coins,
                 txid=stage.txid,
-                action_block=ledger.confirmed_at(stage.txid) or 0,
+                action_block=ledger.get_confirmation_height(stage.txid) or 0,
                 stage=stage.index,
             )
             yield PastAction(len(stages) - age, moment, undo)

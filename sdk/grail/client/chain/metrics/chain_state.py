@@ -111,7 +111,7 @@ def capture_changes(
         shares = count_shares(app, sender)
         token = app.contract.token
         gained_shares = planned.flows.get(token, 0)
-        if txid is not None and app.session.ledger.ever_seen(txid) is not None:
+        if txid is not None and app.session.ledger.get_seen_tx(txid) is not None:
             shares -= sum(step.flows.get(token, 0) for step in steps or [planned])
         earlier_steps = takewhile(lambda step: step is not planned, steps)
         shares += sum(step.flows.get(token, 0) for step in earlier_steps)
@@ -150,5 +150,5 @@ def _apply_call(app: AppReader, planned: Planned, before: Moment) -> Moment:
 
 
 def _iter_outputs(app: AppReader, planned: Planned) -> Iterator[Coin]:
-    for view in app.views(planned.app).after(planned.outcome):
+    for view in app.make_decoder(planned.app).after(planned.outcome):
         yield to_plain_coin(planned.app, cast(CoinHandle, view.handle).seen)

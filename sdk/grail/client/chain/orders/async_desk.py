@@ -65,7 +65,7 @@ class AsyncOrderDesk:
         from grail.client.orders import deploying  # loads the compiler
 
         pool = await find_exchange(wallet.session, exchange)
-        market = build_circuit_market(pool, pool.now(), deploying.TRIAL_SENDER)
+        market = build_circuit_market(pool, pool.get_chain_state(), deploying.TRIAL_SENDER)
         new_desk = deploying.build_desk(exchange_class or _get_known_class(pool), market)
         options["name"] = options.get("name") or choose_desk_name(wallet.labels, exchange)
         app = await wallet.deploy(new_desk, **options)

@@ -59,26 +59,27 @@ class ChainDeskReader(DeskReader):
 
     def build_market(self, *, confirmed: bool = False) -> Quotes:
         """See `DeskReader`."""
-        chain = self.exchange.now()
+        chain = self.exchange.get_chain_state()
         if confirmed:
             chain = rewind_to_confirmed(self._session, chain)
         return build_market_at(self.exchange, chain, self.app.guarded_script)
 
     def is_open(self, outpoint: OutPoint) -> bool:
         """See `DeskReader`."""
-        return self._session.ledger.coin(outpoint) is not None
+        return self._session.ledger.get_coin(outpoint) is not None
 
     def iter_open(self, owner: Any) -> Iterator[PlacedOrder]:
         """See `DeskReader`."""
-        script = None if owner is None else self._session.payee(owner)
+        script = None if owner is None else self._session.resolve_payee(owner)
         chain = _load_desk(self.app)
-        views = self.app.views(chain)
-        holders = map(self._session.ledger.holders, chain.known_tokens())
+        views = self.app.make_decoder(chain)
+        holders = map(self._session.ledger.holders, chain.find_known_tokens())
         coins = {coin.outpoint: coin for token_coins in holders for coin in token_coins}
         # Checking an escrow's address would be most of a keeper's round, so it is done only once.
         terms = {at: known for at, known in self._escrow_terms.items() if at in coins}
         terms |= {
-            at: new.terms for at, new in self.app.escrows(coins.keys() - terms.keys()).items()
+            at: new.terms
+            for at, new in self.app.get_open_escrows(coins.keys() - terms.keys()).items()
         }
         self._escrow_terms = terms
         positions = self._session.ledger.find_positions({at.txid for at in terms})
@@ -88,11 +89,11 @@ class ChainDeskReader(DeskReader):
 
     def iter_all(self, owner: Any) -> Iterator[PlacedOrder]:
         """See `DeskReader`."""
-        script = None if owner is None else self._session.payee(owner)
-        views = self.app.views(_load_desk(self.app))
+        script = None if owner is None else self._session.resolve_payee(owner)
+        views = self.app.make_decoder(_load_desk(self.app))
         # Anybody can publish an escrow in another's name that no action can take.
         valid = {order.handle for order in self.iter_open(owner)}
-        for tx in self._session.ledger.newest():
+        for tx in self._session.ledger.iter_newest_first():
             for order in self._iter_orders_in(views, tx, script):
                 if order.state != "open" or order.handle in valid:
                     yield order
@@ -104,10 +105,10 @@ class ChainDeskReader(DeskReader):
         first_txid = handle.txid if isinstance(handle, OutPoint) else handle
         if (tx := find_live_version(self._session, first_txid)) is None:
             txids = self._session.outbox.find_payment_versions([first_txid])
-            if isinstance(order, str) and not any(map(ledger.ever_seen, txids)):
+            if isinstance(order, str) and not any(map(ledger.get_seen_tx, txids)):
                 raise self._make_unknown_order_error()  # it may be mistyped
             return self._find_fee_bump(order) if isinstance(order, PlacedOrder) else None
-        for placed in self._iter_orders_in(self.app.views(_load_desk(self.app)), tx, None):
+        for placed in self._iter_orders_in(self.app.make_decoder(_load_desk(self.app)), tx, None):
             if not isinstance(handle, OutPoint) or placed.handle.vout == handle.vout:
                 return placed
         raise self._make_unknown_order_error()
@@ -125,7 +126,9 @@ class ChainDeskReader(DeskReader):
         if isinstance(order, Receipt) and order.flow and order.flow.spent:
             return order.flow.spent[0].outpoint
         handle = _read_handle(order)
-        tx = self._session.ledger.ever_seen(handle.txid if isinstance(handle, OutPoint) else handle)
+        tx = self._session.ledger.get_seen_tx(
+            handle.txid if isinstance(handle, OutPoint) else handle
+        )
         return None if tx is None else tx.inputs[0].outpoint
 
     def _find_fee_bump(self, order: PlacedOrder) -> PlacedOrder | None:
@@ -136,9 +139,11 @@ class ChainDeskReader(DeskReader):
 
     def _list_orders_funded_by(self, funding: OutPoint) -> list[PlacedOrder]:
         ledger = self._session.ledger
-        if (txid := ledger.spender(funding)) is None or (tx := ledger.ever_seen(txid)) is None:
+        if (txid := ledger.get_spender(funding)) is None or (
+            tx := ledger.get_seen_tx(txid)
+        ) is None:
             return []
-        return [*self._iter_orders_in(self.app.views(_load_desk(self.app)), tx, None)]
+        return [*self._iter_orders_in(self.app.make_decoder(_load_desk(self.app)), tx, None)]
 
     def add_typed_direction(self, order: PlacedOrder) -> PlacedOrder:
         """See `DeskReader`. Only the machine that has placed the order knows it."""
@@ -153,7 +158,7 @@ class ChainDeskReader(DeskReader):
             # Most outputs fail this test, which is far cheaper than parsing them.
             if TERMS_PREFIX not in note.script or (owner_script or b"") not in note.script:
                 continue
-            terms = Terms.told(note.script)
+            terms = Terms.from_op_return(note.script)
             if terms is None or owner_script not in (None, terms.owner_script):
                 continue
             output = tx.outputs[vout]
@@ -165,8 +170,8 @@ class ChainDeskReader(DeskReader):
     def _view_escrow(
         self, views: CoinViews, outpoint: OutPoint, terms: Terms, sats: int
     ) -> PlacedOrder:
-        height = self._session.ledger.confirmed_at(outpoint.txid)
-        tx = self._session.ledger.ever_seen(outpoint.txid)
+        height = self._session.ledger.get_confirmation_height(outpoint.txid)
+        tx = self._session.ledger.get_seen_tx(outpoint.txid)
         return self._make_order(
             outpoint,
             views.owner(script_fe(terms.owner_script)),
@@ -181,9 +186,9 @@ class ChainDeskReader(DeskReader):
         """Return an order with the action that has spent it, and with what that has paid."""
         ledger = self._session.ledger
         desk = self.app.contract
-        if (txid := ledger.spender(order.handle)) is None:
+        if (txid := ledger.get_spender(order.handle)) is None:
             return order
-        tx = ledger.ever_seen(txid)
+        tx = ledger.get_seen_tx(txid)
         # An owner's take-back may have any spell. Only a correct one can have an action.
         for stage in list_accepted_stages(ledger, tx) if tx else ():
             number = stage.actions.get(desk)
@@ -210,15 +215,15 @@ def find_live_version(session: Session, txid: Txid) -> Tx | None:
     ledger = session.ledger
     txids = [txid, *session.outbox.find_payment_versions([txid])]
     live_txid = next(filter(ledger.is_live, txids), None)
-    return None if live_txid is None else ledger.ever_seen(live_txid)
+    return None if live_txid is None else ledger.get_seen_tx(live_txid)
 
 
 def _load_desk(app: AsyncDeployedApp) -> AppOnChain:
     """Return the desk's state. If its deploy was undone, the error leads owners to their tokens."""
     try:
-        return app.now()
+        return app.get_chain_state()
     except InvalidInput as error:
-        if app.escrows():
+        if app.get_open_escrows():
             error.hint = (
                 "its deploy was undone, but it has open orders. After an order's delay, take it "
                 f'back: app = net.app("{app.contract}"); wallet.take_back(app, app.positions[0])'

@@ -40,7 +40,7 @@ class StoredPrices:
         name = make_file_name(self._get_contract())
         raw = store.read(name)
         if raw != self._decoded[0]:
-            self._decoded = raw, () if raw is None else decode_changes(raw, store.shown(name))
+            self._decoded = raw, () if raw is None else decode_changes(raw, store.format_path(name))
         return self._decoded[1]
 
     def read_standing(self) -> Sequence[StandingPrice]:

@@ -25,13 +25,13 @@ async def set_price(self: Payer, app: object, *prices: str) -> None:
     Sets all of the prices, or none. Raises `InvalidInput`, and `NotOnThisNetwork` on any chain
     but regtest.
     """
-    deployed = require_deployed_app(self, app).for_wallet(self)
+    deployed = require_deployed_app(self, app).bind_to_wallet(self)
     feed = deployed.reader.prices
     session = self.session
     await session.refresh()
     actions = sum(1 for _ in iter_main_versions(deployed))
     height = session.ledger.height
-    with session.store.locked():
+    with session.store.hold_lock():
         standing = feed.plan_change(self.account.name, prices)
         own_prices = tuple(price for price in standing if price.wallet != TEACHER)
         change = PriceChange(actions, height, own_prices)

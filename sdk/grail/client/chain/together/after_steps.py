@@ -68,8 +68,10 @@ class _AfterSteps(AsyncDeployedApp):
         """The block's own changes do not count: the user has ordered them."""
         if self._steps.has_made(seen):
             return
-        views = self.views(self.now())
-        serial = get_kind_and_serial(views.of(current))
+        views = self.make_decoder(self.get_chain_state())
+        serial = get_kind_and_serial(views.decode_coin(current))
         coins_before = self._before._find_guarded_coins(serial[0])  # noqa: SLF001 -- a base class
-        originals = (coin for coin in coins_before if get_kind_and_serial(views.of(coin)) == serial)
+        originals = (
+            coin for coin in coins_before if get_kind_and_serial(views.decode_coin(coin)) == serial
+        )
         super()._check_coin_unchanged(seen, next(originals, current))

@@ -51,7 +51,7 @@ class ChainLiquidityStep:
         `steps` and `plans` are the block's earlier ones.
         """
         app = show_to_next_step(self._app, plans)
-        chain = app.now()
+        chain = app.get_chain_state()
         read = partial(read_provider, app, self._script)
         self.provider = read(chain=chain)
         read_confirmed = partial(read_confirmed_provider, app, chain, read)
@@ -65,7 +65,7 @@ class ChainLiquidityStep:
 
     def _read_confirmed_after(self, steps: Sequence[Step]) -> Provider | None:
         """Return the pool as the earlier steps would leave it without others' unconfirmed calls."""
-        if self._app.pool_in_block() is None:
+        if self._app.find_main_utxo_before_others() is None:
             return None
         try:
             plans = plan_steps_on_credit(self._wallet, steps, in_block=True)
@@ -79,7 +79,7 @@ class ChainLiquidityStep:
         for app_as_found in iter_app_states_before(self._app, tx):
             with suppress(GrailError):
                 app = show_to_next_step(app_as_found, plans)
-                provider = read_provider(app, self._script, chain=app.now())
+                provider = read_provider(app, self._script, chain=app.get_chain_state())
                 self.provider = replace(provider, shares=max(provider.shares - gained_shares, 0))
                 self._quote = run_now(self.call.plan_repeat(self.provider))
                 return self._make_step()
@@ -101,13 +101,13 @@ class ChainLiquidityStep:
         return received - paid
 
     def _make_step(self) -> Step:
-        method = self._app.description.method(self._quote.action)
+        method = self._app.description.get_method(self._quote.action)
         arguments = self._app.reader.read(method, self._quote.arguments, {})
         return Step(self._app, method, arguments, words=self.call.words)
 
     def resize(self, app: AsyncDeployedApp, read_output: Callable[[Source], int]) -> Arguments:
         """See `StepSizer`."""
-        chain = app.now()
+        chain = app.get_chain_state()
         linked_amounts = self.call.read_linked_amounts(read_output)
         _, earlier_plans = split_earlier_steps(app)
         inputs = chain, linked_amounts, [plan.flows for plan in earlier_plans]

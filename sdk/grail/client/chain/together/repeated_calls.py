@@ -62,7 +62,7 @@ def _spell_identities(steps: Sequence[Step], labels: Labels) -> Iterator[Sequenc
     """Yield the steps' identity for each combination of names that their linked tokens have had."""
     formulas = [formula for step in steps for formula in step.links.values()]
     ids = {token for formula in formulas for token in list_tokens(formula)}
-    tokens = list(filter(None, map(labels.known, ids)))
+    tokens = list(filter(None, map(labels.get_known_app, ids)))
     for combination in product(*map(labels.list_past_names, tokens)):
         names = dict(zip(map(str, tokens), combination, strict=True))
         identity = []
@@ -91,7 +91,7 @@ def find_earlier_transaction(
     for job in filter(None, [outbox.get_by_key(script, intent), *outbox.find_pending(script)]):
         if job.what != name or not job.intent or get_idempotency_key(job.intent) != key:
             continue
-        status = outbox.status(job, session.ledger)
+        status = outbox.get_status(job, session.ledger)
         if key is None:
             is_too_old = status.depth > hints.REPEAT_BLOCKS
             if is_too_old or not _starts_with(job.intent, name, identity):
@@ -105,7 +105,7 @@ def may_complete(wallet: Payer, name: str, identity: Sequence[object], once: str
     """Whether this call has left a transaction that no conflicting one has displaced."""
     session = wallet.session
     jobs = session.outbox.find_pending(wallet.account.script, make_intent(name, identity, once))
-    return any(session.outbox.status(job, session.ledger).by is None for job in jobs)
+    return any(session.outbox.get_status(job, session.ledger).by is None for job in jobs)
 
 
 def iter_app_states_before(app: AsyncDeployedApp, tx: Tx) -> Iterator[AsyncDeployedApp]:

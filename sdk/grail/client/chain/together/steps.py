@@ -179,7 +179,7 @@ def plan_steps_on_credit(
         planned = plans[source.step]
         if source.token == RESULT:
             return source.extract_from_result(app.result_of(planned))
-        return int(app.views(planned.app).gets(planned).get(source.token, 0))
+        return int(app.make_decoder(planned.app).gets(planned).get(source.token, 0))
 
     def plan_step(step: Step, sees_earlier: bool) -> tuple[Planned, StepReach]:
         earlier_plans = [*after, *plans] if sees_earlier else []
@@ -193,7 +193,7 @@ def plan_steps_on_credit(
             step.app.name, step.method, step.links, read_step_output
         ).items():
             private[name] = value - cast(Integer, step.method.types[name]).range.start
-        main_utxo = app.pool_in_block() if in_block and not earlier_plans else None
+        main_utxo = app.find_main_utxo_before_others() if in_block and not earlier_plans else None
         call = app.prepared(step.method, replace(arguments, private=private), main_utxo)
         [planned] = _draft_calls(session, [call], funding, credit=True, first_input=first_input)
         return planned, _find_reach(planned)
@@ -240,7 +240,7 @@ def list_step_coins(step: Step) -> list[CoinId]:
     arguments = step.arguments
     coins = [CoinId(step.app.contract, handle.kind, handle.serial) for handle in arguments.coins]
     for name, (field_index, handle) in arguments.foreign.items():
-        peer = follow_route(step.app.now(), (field_index,))
+        peer = follow_route(step.app.get_chain_state(), (field_index,))
         class_names = [coin_class.name for coin_class in peer.description.coins]
         kind = class_names.index(cast(ForeignCoinType, step.method.types[name]).coin)
         coins.append(CoinId(peer.contract, kind, handle.serial))
@@ -249,7 +249,7 @@ def list_step_coins(step: Step) -> list[CoinId]:
 
 def has_coin_on_chain(app: AsyncDeployedApp, coin: CoinId) -> bool:
     """Whether a coin of an app, or of one that its fields name, was open at the last refresh."""
-    chain = app.now()
+    chain = app.get_chain_state()
     guard = next(each for each in (chain, *chain.peers.values()) if each.contract == coin.app)
     utxos = app.session.ledger.holders(coin.app.nft, coin.kind)
     keys = (read_coin_key(guard.description, coin.app, utxo) for utxo in utxos)
@@ -276,8 +276,8 @@ def plan_funded_transaction(wallet: Payer, steps: Sequence[Step], funding: Purse
     try:
         plans = _draft_funded(wallet.session, steps, plans, funding)
     except InsufficientFunds as exc:
-        add_shortfall_hint(exc, wallet.labels.denomination)
-        text = wallet.labels.named(str(exc.args[0]))
+        add_shortfall_hint(exc, wallet.labels.get_denomination)
+        text = wallet.labels.replace_ids_with_names(str(exc.args[0]))
         hint = OWN_OUTPUT_HINT if _spends_own_output(plans) else exc.hint
         if _borrows_across_stages(wallet, plans, exc.token):
             hint = NO_CREDIT_HINT
@@ -320,7 +320,7 @@ def _borrows_across_stages(wallet: Payer, plans: Sequence[Planned], token: str |
     """Whether an earlier stage pays more of a token, by its name, than all stages together."""
     balances = [0] * (plans[-1].stage + 1)
     for plan in plans:
-        flows = {wallet.labels.show(app): units for app, units in plan.flows.items()}
+        flows = {wallet.labels.format_token(app): units for app, units in plan.flows.items()}
         balances[plan.stage] += plan.sats if token in {None, "sats"} else flows.get(str(token), 0)
     return min(accumulate(balances)) < min(sum(balances), 0)
 
@@ -332,7 +332,9 @@ def _spends_own_output(plans: Sequence[Planned]) -> bool:
         outcomes = (plan.outcome, *(callee.outcome for callee in plan.called))
         sender_id = script_fe(plan.sender)
         payees = [
-            outcome.value(payment.to) for outcome in outcomes for payment in outcome.way.payments
+            outcome.evaluate_terms(payment.to)
+            for outcome in outcomes
+            for payment in outcome.way.payments
         ]
         payees += [script_fe(escrow.terms.owner_script) for escrow in plan.asked.escrows]
         if sender_id in payees and any(plan.flows.get(token, 0) > 0 for token in paid_tokens):
@@ -367,7 +369,7 @@ def quote_planned_steps(steps: Sequence[Step], plans: Sequence[Planned]) -> Quot
     quotes = []
     new_coins = list[CoinId]()
     for step, plan in zip(steps, plans, strict=True):
-        quote = Quoted.of(plan, step.app.views(plan.app))
+        quote = Quoted.of(plan, step.app.make_decoder(plan.app))
         if plan.stage:
             quote = hide_new_serials(quote, new_coins, plan.app.contract, plan.app.description)
         if plans[-1].stage:
@@ -383,7 +385,10 @@ def quote_planned_steps(steps: Sequence[Step], plans: Sequence[Planned]) -> Quot
 def compute_step_gains(steps: Sequence[Step], plans: Sequence[Planned]) -> list[Gain]:
     """What each planned step gives the sender."""
     pairs = zip(steps, plans, strict=True)
-    return [(step.app.views(planned.app).gets(planned), planned.carrier) for step, planned in pairs]
+    return [
+        (step.app.make_decoder(planned.app).gets(planned), planned.carrier)
+        for step, planned in pairs
+    ]
 
 
 @dataclass
@@ -417,7 +422,7 @@ class StepSender:
         session = self.wallet.session
         limits = self.limits
         contracts_by_step = [
-            (app.contract, *app.used_by(app.description.method(n))) for app, n in self.actions
+            (app.contract, *app.used_by(app.description.get_method(n))) for app, n in self.actions
         ]
         first, *others = dict.fromkeys(contract for apps in contracts_by_step for contract in apps)
         operation = Operation(
@@ -442,7 +447,7 @@ class StepSender:
         for planned in () if receipt.earlier else self._plans:
             planned.record()
             session.recorded.setdefault(receipt.txid, []).append(planned.outcome.call)
-        hosts = session.ranked(session.context().roster.keys)
+        hosts = session.open_transport(session.context().roster.keys)
         for vk in {app.contract.vk for app, _ in self.actions}:
             await session.known_apps.offer(vk, receipt.txid, hosts)
         return await self._build_receipt(receipt, once)
@@ -485,7 +490,11 @@ class StepSender:
             if not self._drafts:  # first, because calling again does not help against this
                 self._check_front_running(steps, quote, max(slippage, JUST_MOVED))
             previewed_steps = (
-                (f"{s.app.name}: {s.method.name}", s.shown, Quoted.of(plan, s.app.views(plan.app)))
+                (
+                    f"{s.app.name}: {s.method.name}",
+                    s.shown,
+                    Quoted.of(plan, s.app.make_decoder(plan.app)),
+                )
                 for s, plan in zip(steps, plans, strict=True)
                 if s.shown is not None
             )
@@ -522,7 +531,7 @@ class StepSender:
 
     def _check_front_running(self, steps: Sequence[Step], quote: Quoted, slippage: int) -> None:
         """Raise `Refused` (StaleTip) if others have just moved a price (see `JUST_MOVED`)."""
-        if all(step.app.pool_in_block() is None for step in steps):
+        if all(step.app.find_main_utxo_before_others() is None for step in steps):
             return
         try:
             confirmed_quote = quote_planned_steps(
@@ -547,7 +556,7 @@ class StepSender:
     async def _build_receipt(self, receipt: Receipt, once: str | None) -> TogetherReceipt:
         session = self.wallet.session
         labels = self.wallet.labels
-        tx = await session.known(receipt.txid)
+        tx = await session.fetch_transaction(receipt.txid)
         plans: Sequence[Planned | None] = self._plans
         if receipt.earlier:  # an earlier call built the transaction
             await session.refresh()
@@ -559,7 +568,7 @@ class StepSender:
         self.gains = [
             compute_sender_gains(session, app.contract, stages[index], script)
             if plan is None
-            else (app.views(plan.app).gets(plan), plan.carrier)
+            else (app.make_decoder(plan.app).gets(plan), plan.carrier)
             for index, ((app, _), plan) in enumerate(zip(self.actions, plans, strict=True))
         ]
         parts = zip(self.actions, plans, add_carrier_sats(self.gains), strict=True)
@@ -588,6 +597,6 @@ class StepSender:
         self, index: int, receipt: Receipt, tx: Tx, stage: TxStage
     ) -> dict[str, Any]:
         app, _ = self.actions[index]
-        returned = self._open_return_values(index).of(tx, app.views(app.before_deploy()))
+        returned = self._open_return_values(index).of(tx, app.make_decoder(app.before_deploy()))
         details = app.details_in(stage, self.wallet.account.script)
         return details | app.published(receipt, None, stage.index) | {"returned": returned}

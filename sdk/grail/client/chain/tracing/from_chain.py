@@ -64,7 +64,7 @@ def _reconstruct_call(app: AsyncDeployedApp, name: str, stage: TxStage) -> Recor
         for coins in (spent, outputs)
     )
     main_fields = decode_state(app_outputs[0])[1]
-    chain = app.now()
+    chain = app.get_chain_state()
     tokens = [chain.token(ref, main_fields) for ref in (OWN, *description.tokens)]
 
     def list_holdings(coin: Coin) -> Numbers:
@@ -78,7 +78,7 @@ def _reconstruct_call(app: AsyncDeployedApp, name: str, stage: TxStage) -> Recor
         return (
             kind,
             fields,
-            description.amounts.holding(
+            description.amounts.build_holds(
                 (kind, fields, list_holdings(coin)), find_other_tokens(coin)
             ),
         )

@@ -63,7 +63,7 @@ async def trace_transaction(session: Session, txid: Txid) -> Sequence[CallTrace]
     if calls := session.recorded.get(txid):
         return [trace for call in calls for trace in _iter_call_traces(session, call)]
     await session.refresh()
-    tx = session.ledger.ever_seen(txid)
+    tx = session.ledger.get_seen_tx(txid)
     calls = []
     for stage in list_accepted_stages(session.ledger, tx) if tx else ():
         calls += attach_callees(session, stage, await read_calls_in_stage(session, stage))
@@ -93,12 +93,12 @@ def _make_tracer(session: Session, call: Recorded) -> CallTraceBuilder:
     app = AppReader(session, call.description, call.app)
 
     def find_denomination(number: int) -> Denomination | None:
-        token = session.ledger.token(number)
-        return None if token is None else session.labels.denomination(token)
+        token = session.ledger.find_token(number)
+        return None if token is None else session.labels.get_denomination(token)
 
     def name_token(number: int) -> TokenName | None:
-        token = session.ledger.token(number)
-        return None if token is None else TokenName(session.labels.show(token), token)
+        token = session.ledger.find_token(number)
+        return None if token is None else TokenName(session.labels.format_token(token), token)
 
     effects = call.effects
     main_utxo = effects.main_utxo_after if effects and effects.after else call.main_utxo

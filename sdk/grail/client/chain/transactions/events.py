@@ -27,7 +27,7 @@ async def attach_events(session: Session, receipts: Iterable[Receipt]) -> None:
     """
     for receipt in receipts:
         with suppress(GrailError):
-            tx = await session.known(receipt.txid)
+            tx = await session.fetch_transaction(receipt.txid)
             stages = list_stages(session.ledger, tx)
             events = tuple(event for stage in stages for event in _read_events(session, stage))
             vars(receipt)["events"] = events  # as a field, frames would have it

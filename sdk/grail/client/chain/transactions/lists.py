@@ -25,7 +25,9 @@ from grail.wallet.named_values import Gets
 async def list_mempool(session: Session) -> Transactions:
     """Return the unconfirmed transactions, each after its parents."""
     await session.refresh()
-    txs = [await session.ledger.transaction(txid) for txid in session.ledger.waiting]
+    txs = [
+        await session.ledger.fetch_transaction(txid) for txid in session.ledger.unconfirmed_txids
+    ]
     flows = NamedFlows(session)
     return Transactions((_build_entry(session, flows, tx, None) for tx in txs), "mempool")
 
@@ -40,13 +42,13 @@ async def list_block(session: Session, height: int | None) -> BlockTransactions:
     await session.refresh()
     ledger = session.ledger
     height = ledger.height if height is None else read_integer(height, "blocks")
-    block_hash, txids = ledger.block(height)
+    block_hash, txids = ledger.get_block(height)
     if ledger.selective:  # it has skipped third parties' plain payments
         [(current_hash, txs)] = await session.node.blocks(height, height)
         if current_hash != block_hash:
             raise Unavailable("the chain was reorganised while it was read", hint="try again")
     else:
-        txs = [await ledger.transaction(txid) for txid in txids]
+        txs = [await ledger.fetch_transaction(txid) for txid in txids]
     flows = NamedFlows(session)
     entries = (_build_entry(session, flows, tx, height) for tx in txs)
     return BlockTransactions(entries, height, block_hash)
@@ -61,7 +63,7 @@ async def list_history(
     flows = NamedFlows(session)
     entries = []
     for tx in iter_script_transactions(session, script):
-        entry = _build_entry(session, flows, tx, ledger.confirmed_at(tx.txid))
+        entry = _build_entry(session, flows, tx, ledger.get_confirmation_height(tx.txid))
         entries.append(replace(entry, balance_change=_sum_balance_change(session, tx, script)))
         if len(entries) == limit:
             break
@@ -72,7 +74,7 @@ async def list_history(
 def iter_script_transactions(session: Session, script: bytes) -> Iterator[Tx]:
     """Yield what paid a script, spent from it or stole its deposit, the newest first."""
     ledger = session.ledger
-    for tx in ledger.newest(with_coinbases=True):
+    for tx in ledger.iter_newest_first(with_coinbases=True):
         if any(_iter_own_coins(ledger, tx, script)) or has_stolen_deposit(session, tx, script):
             yield tx
 
@@ -83,7 +85,7 @@ def _iter_own_coins(ledger: Ledger, tx: Tx, script: bytes) -> Iterator[tuple[int
         if output.script == script:
             yield 1, tx.outpoint(index), output.sats
     for txin in tx.inputs:
-        parent = ledger.ever_seen(txin.outpoint.txid)
+        parent = ledger.get_seen_tx(txin.outpoint.txid)
         if parent is not None and (spent := parent.outputs[txin.outpoint.vout]).script == script:
             yield -1, txin.outpoint, spent.sats
 
@@ -94,7 +96,7 @@ def _sum_balance_change(session: Session, tx: Tx, script: bytes) -> Gets:
         change["sats"] += sign * sats
         for token, units in get_output_charms(session, outpoint).items():
             if token.tag == TOKEN:
-                change[session.labels.show(token)] += sign * units
+                change[session.labels.format_token(token)] += sign * units
     return Gets({name: units for name, units in change.items() if units}, session.labels)
 
 

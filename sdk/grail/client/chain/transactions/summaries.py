@@ -52,7 +52,7 @@ class NamedFlows:
         self._searched_files: set[str] = set()
         learn_owners(session.labels, session.network.chain)
         with suppress(GrailError):  # only a devnet has a faucet
-            faucet = session.faucet()
+            faucet = session.load_faucet()
             session.labels.owners.setdefault(faucet.script, faucet.name)
             if has_wallet(session.store, faucet.name):  # no wallet's name has a space
                 session.labels.owners[faucet.script] = f"the devnet's {faucet.name}"
@@ -132,7 +132,7 @@ def _find_placed_order(tx: Tx, flow: Flow) -> Part | None:
     if len(payments) != 1 or not payments[0].charms:
         return None
     notes = tx.outputs[payments[0].outpoint.vout + 1 :]
-    return payments[0] if notes and escrow.Terms.told(notes[0].script) else None
+    return payments[0] if notes and escrow.Terms.from_op_return(notes[0].script) else None
 
 
 def _format_order(order: Part) -> str:

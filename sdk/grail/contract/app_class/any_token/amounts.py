@@ -56,7 +56,7 @@ class Amounts(NamedTuple):
             return self.app_fields
         return ()
 
-    def named(self, kind: int, fields: Numbers) -> list[int]:
+    def list_named_tokens(self, kind: int, fields: Numbers) -> list[int]:
         """Return the tokens that a coin's fields name, besides the app's fixed tokens."""
         return [fields[index] for index in self._get_token_fields(kind)]
 
@@ -65,18 +65,18 @@ class Amounts(NamedTuple):
         refs = (FieldRef(kind, j, index) for index in self._get_token_fields(kind))
         return {Fact(Name.UNITS, (IN, kind, j, ref)): fields[ref.field] for ref in refs}
 
-    def others(self, coin: CoinNumbers) -> dict[int, int]:
+    def get_other_balances(self, coin: CoinNumbers) -> dict[int, int]:
         """Return a coin's balances of the tokens that the main UTXO does not name."""
         kind, fields, holds = coin
-        pairs = zip(self.named(kind, fields), holds[self.width - 1 : -1], strict=False)
+        pairs = zip(self.list_named_tokens(kind, fields), holds[self.width - 1 : -1], strict=False)
         return {token: units for token, units in pairs if units}
 
-    def holding(self, coin: CoinNumbers, others: Mapping[int, int]) -> Numbers:
-        """Return a coin's `holds` with these other tokens. Inverts `others`."""
+    def build_holds(self, coin: CoinNumbers, others: Mapping[int, int]) -> Numbers:
+        """Return a coin's `holds` with these other tokens. Inverts `get_other_balances`."""
         kind, fields, holds = coin
         remaining = dict(others)
         # If two fields name one token, only the first gets its balance.
-        extra = [remaining.pop(token, 0) for token in self.named(kind, fields)]
+        extra = [remaining.pop(token, 0) for token in self.list_named_tokens(kind, fields)]
         return insert_before_sats(holds, extra) if any(extra) else holds
 
     def build_token_order(
@@ -86,7 +86,7 @@ class Amounts(NamedTuple):
         received: Iterable[tuple[TokenPosition, int]] = (),
     ) -> TokenOrder:
         """Return the common order of amounts for the coins and payments of one call."""
-        tokens = [token for coin in coins for token in self.others(coin)]
+        tokens = [token for coin in coins for token in self.get_other_balances(coin)]
         tokens += [
             position.token for _, position, units in paid if units and isinstance(position, Other)
         ]
@@ -102,7 +102,7 @@ class TokenOrder(NamedTuple):
 
     def holds(self, coin: CoinNumbers) -> Numbers:
         """Return what a coin holds, in this order."""
-        other_balances = self.amounts.others(coin)
+        other_balances = self.amounts.get_other_balances(coin)
         holds = coin[2]
         extra = (other_balances.get(token, 0) for token in self.tokens)
         return (*holds[: self.amounts.width - 1], *extra, holds[-1])

@@ -196,7 +196,7 @@ class AnyTokens:
         """Add the token fields of the coins that stay on chain to `named`, and sort it."""
         count: Counter[int] = Counter()
         for coin in live:
-            kind = self._layout.number(type(coin))
+            kind = self._layout.get_kind_number(type(coin))
             for index, token in self._get_coin_tokens(coin).items():
                 # if a spent coin has this number too, the operators read that coin's field
                 spent = self.named.setdefault(FieldRef(kind, count[kind], index), token)

@@ -7,7 +7,7 @@ Types form a tree. Code that looks inside a value uses these three members, and 
 own over records:
 
 - `type_.children`: the direct subtypes by name. A leaf type, such as `U64` or an enum, has none.
-- `type_.leaves(stored, path)`: each `Leaf(path, type, number)` of a stored value.
+- `type_.iter_leaves(stored, path)`: each `Leaf(path, type, number)` of a stored value.
 - `type_.build(get_leaf, path)`: the inverse, which asks `get_leaf(path, type)` for each leaf.
 
 For `Job(worker=bob, pay=None, span=(3, 4))`, the leaves below the path `job` are:

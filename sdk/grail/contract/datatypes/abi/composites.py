@@ -105,7 +105,7 @@ class ListOf(AbiType):
             return {"": self.types[0]}
         return {str(index): type_ for index, type_ in enumerate(self.types)}
 
-    def leaves(self, stored: Items, path: str = "") -> Iterator[Leaf]:
+    def iter_leaves(self, stored: Items, path: str = "") -> Iterator[Leaf]:
         """Yield the leaves of each item, with paths such as `payments[0].to`."""
         for index, row in enumerate(stored.rows):
             yield from iter_child_leaves(self, row, f"{path}[{index}]")
@@ -122,7 +122,9 @@ class ListOf(AbiType):
             suffixes = [f"[{index}]" for index in range(len(self.types))]
         return [[f"{name}[{index}]{suffix}" for suffix in suffixes] for index in range(length)]
 
-    def inputs(self, name: str, value: object, resolver: Resolver | None = None) -> dict[str, int]:
+    def build_private_inputs(
+        self, name: str, value: object, resolver: Resolver | None = None
+    ) -> dict[str, int]:
         """Return the private inputs of `Items`, which `client.lists` reads from any source."""
         assert isinstance(value, Items)
         private = {make_length_input_name(name): len(value.rows)}
@@ -192,7 +194,7 @@ class SignedMessageType(AbiType):
         """The signed fields, without the key and the signature."""
         return self.shape.types
 
-    def leaves(self, stored: Sequence[int] | None, path: str = "") -> Iterator[Leaf]:
+    def iter_leaves(self, stored: Sequence[int] | None, path: str = "") -> Iterator[Leaf]:
         """Yield the leaves of a message, given the stored number of each of `shape.names`."""
         return iter_child_leaves(self, stored, path)
 
@@ -219,7 +221,7 @@ class NamedPartsType(AbiType):
         """Read an object, or its text."""
         return parse_json_parts(value)
 
-    def inputs(self, name: str, value: object, resolver: Resolver) -> dict[str, int]:
+    def build_private_inputs(self, name: str, value: object, resolver: Resolver) -> dict[str, int]:
         """Return a private input for each part."""
         if not isinstance(value, Mapping) or not set(self.parts) <= set(value):
             raise self.make_value_error(value, self.hint)
@@ -253,7 +255,7 @@ class NoteType(NamedPartsType):
         """Leave the text as it is."""
         return text
 
-    def inputs(self, name: str, value: object, resolver: Resolver) -> dict[str, int]:
+    def build_private_inputs(self, name: str, value: object, resolver: Resolver) -> dict[str, int]:
         """Take a `Note`, or a dict with its `secret`."""
         if isinstance(value, Mapping) and list(value) == ["secret"]:
             secret = value["secret"]
@@ -262,7 +264,7 @@ class NoteType(NamedPartsType):
             value = {NOTE_PART: secret}
         elif not isinstance(value, Mapping) or not hasattr(value, "secret"):
             raise self.make_value_error(value, self.hint)
-        return super().inputs(name, value, resolver)
+        return super().build_private_inputs(name, value, resolver)
 
 
 @dataclass(frozen=True)
@@ -271,7 +273,7 @@ class InitialEntriesType(AbiType):
 
     name: str
 
-    def inputs(self, name: str, value: object, resolver: Resolver) -> dict[str, int]:
+    def build_private_inputs(self, name: str, value: object, resolver: Resolver) -> dict[str, int]:
         """Return no input: the main UTXO stores only the entries' Merkle root."""
         return {}
 

@@ -129,7 +129,7 @@ class EnumType(Defined):
         """Return the member's name."""
         return self._find_member_name(number) or str(number)
 
-    def brief(self, number: int, name_of: NameLookup) -> str:
+    def format_briefly(self, number: int, name_of: NameLookup) -> str:
         """Return the member's name."""
         return self.to_json(number)
 
@@ -180,7 +180,7 @@ class Compound(Defined):
         """The parts by name."""
         return self.parts
 
-    def leaves(self, stored: int | None, path: str = "") -> Iterator[Leaf]:
+    def iter_leaves(self, stored: int | None, path: str = "") -> Iterator[Leaf]:
         """Yield the leaves of all parts. Each takes `count_words(leaf.type)` words."""
         numbers = None if stored is None else self.numbers(stored)
         return iter_child_leaves(self, numbers, path)
@@ -213,9 +213,11 @@ class Compound(Defined):
         """Return a `Record`; or for `X | None`, an X or None."""
         return self.decode_parts(number, lambda part, n: part.to_python(n, names))
 
-    def brief(self, number: int, name_of: NameLookup) -> str:
+    def format_briefly(self, number: int, name_of: NameLookup) -> str:
         """Return the value as one line."""
-        return format_inline(self.decode_parts(number, lambda part, n: part.brief(n, name_of)))
+        return format_inline(
+            self.decode_parts(number, lambda part, n: part.format_briefly(n, name_of))
+        )
 
 
 class RecordType(Compound):
@@ -357,10 +359,10 @@ class OptionalType(Compound):
         flag, inner = self.parts.values()
         return {IS_SET: flag, "": inner}
 
-    def leaves(self, stored: int | None, path: str = "") -> Iterator[Leaf]:
+    def iter_leaves(self, stored: int | None, path: str = "") -> Iterator[Leaf]:
         """Yield the presence flag, then the X's leaves. For None, those have no numbers."""
         if stored is None:
-            return super().leaves(None, path)
+            return super().iter_leaves(None, path)
         is_set, inner = self.numbers(stored)
         return iter_child_leaves(self, [is_set, inner if is_set else None], path)
 

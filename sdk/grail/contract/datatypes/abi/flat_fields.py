@@ -78,7 +78,7 @@ def flatten_value(type_: Scalar, value: object, absent: object) -> list[Any]:
     """
     if isinstance(type_, OptionalType):
         if value is None:
-            return [False, *(absent for _ in type_.inner.leaves(None))]
+            return [False, *(absent for _ in type_.inner.iter_leaves(None))]
         return [True, *flatten_value(type_.inner, value, absent)]
     if isinstance(type_, RecordType):
         parts = type_.convert_parts(value, lambda part, item: flatten_value(part, item, absent))
@@ -91,7 +91,7 @@ def nest_value(type_: Scalar, values: Iterator[Any], decode: Callable[[Scalar, A
     if isinstance(type_, OptionalType):
         if next(values):
             return nest_value(type_.inner, values, decode)
-        for _ in type_.inner.leaves(None):
+        for _ in type_.inner.iter_leaves(None):
             next(values)
         return None
     if isinstance(type_, RecordType):

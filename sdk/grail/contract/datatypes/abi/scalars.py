@@ -229,7 +229,7 @@ class TextType(Scalar):
         """Return a `str`."""
         return text_of(number, self.size)
 
-    def brief(self, number: int, name_of: NameLookup) -> str:
+    def format_briefly(self, number: int, name_of: NameLookup) -> str:
         """Return the text in quotes."""
         return repr(text_of(number, self.size))
 
@@ -248,7 +248,7 @@ def make_sized_text_type(size: int) -> TextType:
 class _Id(Scalar):
     """A 253-bit identifier, such as an owner, a token or a hash."""
 
-    def brief(self, number: int, name_of: NameLookup) -> str:
+    def format_briefly(self, number: int, name_of: NameLookup) -> str:
         return name_of(self.name, number) or f"{number:064x}"[:16] + ".."
 
 
@@ -263,8 +263,8 @@ class _Owner(_Id):
     def to_python(self, number: int, names: Names | None = None) -> str:
         return (names and names.owner(number)) or f"{number:064x}"
 
-    def brief(self, number: int, name_of: NameLookup) -> str:
-        return super().brief(number, name_of) if number else "nobody"
+    def format_briefly(self, number: int, name_of: NameLookup) -> str:
+        return super().format_briefly(number, name_of) if number else "nobody"
 
 
 class _Token(_Id):
@@ -296,8 +296,8 @@ class _App(_Token):
     def to_python(self, number: int, names: Names | None = None) -> str:
         return super().to_python(number, names) if number else OWNER.to_python(0, names)
 
-    def brief(self, number: int, name_of: NameLookup) -> str:
-        return TOKEN.brief(number, name_of) if number else "nobody"
+    def format_briefly(self, number: int, name_of: NameLookup) -> str:
+        return TOKEN.format_briefly(number, name_of) if number else "nobody"
 
 
 ADAPTER_NOTES = {True: ", through an adapter", False: ", through an unverified adapter"}

@@ -91,7 +91,7 @@ class AbiType:
         """
         return {}
 
-    def leaves(self, stored: Any, path: str = "") -> Iterator[Leaf]:
+    def iter_leaves(self, stored: Any, path: str = "") -> Iterator[Leaf]:
         """Yield the leaves of a stored value, in stored order. Their paths begin with `path`.
 
         Coins, prices and secrets are not stored values, so they have no leaves.
@@ -99,10 +99,10 @@ class AbiType:
         return iter(())
 
     def build(self, get_leaf: LeafSource, path: str = "") -> Any:
-        """Return the stored value whose leaves `get_leaf` supplies: the inverse of `leaves`.
+        """Return the stored value whose leaves `get_leaf` supplies: the inverse of `iter_leaves`.
 
-        It asks for every leaf once, in the order of `leaves`, and discards those of an `X | None`
-        that is not set. It does not check that a number fits its type.
+        It asks for every leaf once, in the order of `iter_leaves`, and discards those of an
+        `X | None` that is not set. It does not check that a number fits its type.
         """
         raise TypeError(f"a {self.written} is not built from leaves")
 
@@ -114,7 +114,7 @@ class AbiType:
         """Convert a value of the JSON API into a Python argument."""
         return self.from_text(value) if isinstance(value, str) else value
 
-    def inputs(self, name: str, value: object, resolver: Resolver) -> dict[str, int]:
+    def build_private_inputs(self, name: str, value: object, resolver: Resolver) -> dict[str, int]:
         """Return a proof's private inputs for the parameter `name`."""
         raise self.make_value_error(value)
 
@@ -153,7 +153,7 @@ class Scalar(AbiType):
     def __hash__(self) -> int:
         return hash(self.name)
 
-    def leaves(self, stored: int | None, path: str = "") -> Iterator[Leaf]:
+    def iter_leaves(self, stored: int | None, path: str = "") -> Iterator[Leaf]:
         """Yield the leaves of a stored number. Pass None to list only their paths and types."""
         yield Leaf(path, self, stored)
 
@@ -176,7 +176,7 @@ class Scalar(AbiType):
         """Whether a valid cell suggests that its column has this type."""
         return True
 
-    def inputs(self, name: str, value: object, resolver: Resolver) -> dict[str, int]:
+    def build_private_inputs(self, name: str, value: object, resolver: Resolver) -> dict[str, int]:
         """Return the one private input."""
         return {name: self.from_python(value, resolver)}
 
@@ -189,7 +189,7 @@ class Scalar(AbiType):
         value = self.to_python(number, names)
         return value if isinstance(value, bool) else str(value)
 
-    def brief(self, number: int, name_of: NameLookup) -> int | bool | str:
+    def format_briefly(self, number: int, name_of: NameLookup) -> int | bool | str:
         """Return a stored number for a trace or a `repr`."""
         value = self.to_python(number)
         return value if isinstance(value, int) else str(value)
@@ -203,7 +203,7 @@ def iter_child_leaves(
     if numbers is None:
         numbers = [None] * len(children)
     for (name, child), number in zip(children.items(), numbers, strict=True):
-        yield from child.leaves(number, join_path(path, name))
+        yield from child.iter_leaves(number, join_path(path, name))
 
 
 def build_children(type_: AbiType, get_leaf: LeafSource, path: str) -> tuple[int, ...]:

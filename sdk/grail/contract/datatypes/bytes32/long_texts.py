@@ -44,7 +44,7 @@ class LongText(Split, Text):
         """Return a stored text. The type of a field on chain does not limit its highest piece."""
         text = super().of(*pieces)
         bits = cls.BITS % PIECE_BITS
-        return cls(UInt.awaiting(pieces[0], bits), *text._pieces[1:]) if bits else text  # noqa: SLF001
+        return cls(UInt.from_unchecked_field(pieces[0], bits), *text._pieces[1:]) if bits else text  # noqa: SLF001
 
     @classmethod
     def constant(cls, number: int) -> Self:
@@ -63,7 +63,7 @@ class LongText(Split, Text):
             pieces = list(value.pieces)
         else:
             bits = decompose(Text.assigned(value).field, 253)
-            pieces = [bits.number(PIECE_BITS), bits.number(0, PIECE_BITS)]
+            pieces = [bits.to_number(PIECE_BITS), bits.to_number(0, PIECE_BITS)]
         pieces[:0] = [Field.constant(0)] * (cls.COUNT - len(pieces))
         if size_of(value) > cls.SIZE:
             for piece in pieces[: -cls.COUNT]:
@@ -87,10 +87,10 @@ class LongText(Split, Text):
     def compute_hash_input(self) -> Field:
         """Return what stands for the text in `grail.hash`. That does not depend on its type."""
         *upper_pieces, high, low = pieces = make_text_class(MAX_LONG_TEXT).assigned(self).pieces
-        top = decompose(high, PIECE_BITS).number(8 * MAX_TEXT - PIECE_BITS)
+        top = decompose(high, PIECE_BITS).to_number(8 * MAX_TEXT - PIECE_BITS)
         half = _MAX_PIECES // 2
         digest = poseidon([HASH_DOMAIN, poseidon(pieces[:half]), poseidon(pieces[half:])])
-        marked = decompose_whole(digest).number(0, _MARKER_BIT) + (1 << _MARKER_BIT)
+        marked = decompose_whole(digest).to_number(0, _MARKER_BIT) + (1 << _MARKER_BIT)
         return select(is_zero(sum(upper_pieces, top)), high * (1 << PIECE_BITS) + low, marked)
 
     if not TYPE_CHECKING:

@@ -182,7 +182,7 @@ class PlainPacked:
         return not self.form.ABI.numbers(self.number)[0]
 
     def __repr__(self) -> str:
-        return str(self.form.ABI.brief(self.number, lambda *_: ""))
+        return str(self.form.ABI.format_briefly(self.number, lambda *_: ""))
 
 
 def unpack_value(value: Any, name: str = "", *, is_argument: bool = False) -> Any:
@@ -293,7 +293,7 @@ def _words(value: Any) -> list[Field]:
         def split_id() -> list[Any]:
             bits = decompose_whole(identifier)
             spans = (ID_BITS, ID_BITS + 1), (PIECE_BITS, ID_BITS), (0, PIECE_BITS)
-            return [_materialise_unguarded(bits.number(*span)).terms for span in spans]
+            return [_materialise_unguarded(bits.to_number(*span)).terms for span in spans]
 
         overflow, *words = (
             Field(terms, identifier.circuit)
@@ -312,7 +312,7 @@ def _words(value: Any) -> list[Field]:
 def _materialise_unguarded(value: Field) -> Field:
     if (circuit := find_circuit(value)) is None:
         return value
-    with circuit.guarded(None):
+    with circuit.use_guard(None):
         return circuit.materialise(value)
 
 

@@ -68,7 +68,7 @@ class Proven(Entries):
         width = 2 + halves.count_elements(self._shape.values)
         slot, *inputs = self._recorder.record_access(shape, key, 1 + width + shape.depth * ARITY)
         leaf = low, next_, *_ = inputs[:width]
-        with get_circuit(slot).statement(f"{self._name}: {INVALID_PATH}"):
+        with get_circuit(slot).open_statement(f"{self._name}: {INVALID_PATH}"):
             path = MerklePath(slot, inputs[width:], poseidon(leaf))
             if self._root is None:  # the pool stores the root without its highest bit
                 difference = path.root - self._fields[shape.root_field].field
@@ -98,7 +98,7 @@ class Proven(Entries):
         is_same_slot = was_present
         if entry.write_guard is not None:  # a skipped write of a missing key takes no new slot
             is_same_slot = Bool(1 - entry.is_present.field + was_present.field)
-        with get_circuit(path.slot).statement(f"{self._name}: {INVALID_PATH}"):
+        with get_circuit(path.slot).open_statement(f"{self._name}: {INVALID_PATH}"):
             leaf_values = [
                 select(was_present, new, old) for new, old in zip(values, stored, strict=True)
             ]
@@ -122,7 +122,7 @@ class Proven(Entries):
         size = self._size
         circuit = get_circuit(path.slot)
         count = self._shape.depth * ARITY
-        with circuit.statement(f"{self._name}: {INVALID_PATH}"):
+        with circuit.open_statement(f"{self._name}: {INVALID_PATH}"):
             updates = entry.was_present & entry.is_present
             adds = Bool(entry.is_present.field - updates.field)
             removes = Bool(entry.was_present.field - updates.field)

@@ -172,7 +172,7 @@ class Recorder:
         for column, number in zip(columns, numbers, strict=True):
             if column.type == "id":
                 bits = decompose(number if condition is None else condition * number, ID_BITS)
-                words += [bits.number(WORD_BITS), bits.number(0, WORD_BITS)]
+                words += [bits.to_number(WORD_BITS), bits.to_number(0, WORD_BITS)]
             else:
                 words.append(number)
         self.entries.append((shape, words))

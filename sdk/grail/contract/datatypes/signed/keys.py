@@ -39,7 +39,7 @@ def constrain_signatures(
     message: str, *signatures: tuple[Field, tuple[Field, Field, Field, Field, Field]]
 ) -> None:
     """Constrain each digest to be signed. It comes with the key's x and y, and R's x, y and s."""
-    with get_circuit(signatures[0][0], *signatures[0][1]).statement(message):
+    with get_circuit(signatures[0][0], *signatures[0][1]).open_statement(message):
         for digest, (x, y, rx, ry, s) in signatures:
             assert_signed(Point.checked(x, y), digest, Point.checked(rx, ry), s)
 

@@ -75,7 +75,7 @@ def _join_texts(value: object) -> str:
 
 
 def _format_field(type_: Scalar, number: int) -> str:
-    value = type_.brief(number, lambda *_: "")
+    value = type_.format_briefly(number, lambda *_: "")
     return f"{value:_}" if type(value) is int else str(value)
 
 

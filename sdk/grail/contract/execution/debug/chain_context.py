@@ -73,4 +73,6 @@ def to_plain_coin(chain: Any, coin: Any) -> Coin:
     other_balances = {
         t.fe: coin.units(t) for t in coin.charms if t.tag == TOKEN and t not in tokens
     }
-    return plain_coin._replace(holds=chain.description.amounts.holding(plain_coin, other_balances))
+    return plain_coin._replace(
+        holds=chain.description.amounts.build_holds(plain_coin, other_balances)
+    )

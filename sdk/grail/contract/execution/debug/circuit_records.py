@@ -88,7 +88,7 @@ class CircuitCallRecorder:
         outputs = [
             (
                 c.kind,
-                self._join_field_limbs(c.kind, map(outcome.value, c.fields)),
+                self._join_field_limbs(c.kind, map(outcome.evaluate_terms, c.fields)),
                 self._evaluate_holdings(outcome, c.units, c.sats),
             )
             for c in path.coins
@@ -111,8 +111,8 @@ class CircuitCallRecorder:
         reads: list[dict[Numbers, Numbers | None]] = [{} for _ in trees]
         for access in path.accesses:
             tree = trees[access.map]
-            if access.is_executed(tree.shape, outcome.value):
-                key = join_row(tree.shape.keys, map(outcome.value, access.numbers))
+            if access.is_executed(tree.shape, outcome.evaluate_terms):
+                key = join_row(tree.shape.keys, map(outcome.evaluate_terms, access.numbers))
                 reads[access.map][key] = tree.entries.get(key)
         # a print may read any entry
         has_prints = plain_app is not None and plain_app.code.has_looks
@@ -135,7 +135,7 @@ class CircuitCallRecorder:
             other_tokens = self._list_other_token_payments(outcome, payment.units, main_fields)
             for token_index, paid_units in (*enumerate(paid_holdings), *other_tokens):
                 if paid_units:
-                    transfers.append((outcome.value(payment.to), token_index, paid_units))
+                    transfers.append((outcome.evaluate_terms(payment.to), token_index, paid_units))
         writes = [
             {write.key: write.new for write in outcome.writes if write.shape == tree.shape}
             for tree in trees
@@ -206,8 +206,8 @@ class CircuitCallRecorder:
 
     def _evaluate_holdings(self, outcome: Outcome, units: Units, sats: Terms) -> Any:
         terms_by_token = dict(units)
-        amounts = (outcome.value(terms_by_token.get(ref, ())) for ref in self._refs)
-        return (*amounts, outcome.value(sats) - CARRIER)
+        amounts = (outcome.evaluate_terms(terms_by_token.get(ref, ())) for ref in self._refs)
+        return (*amounts, outcome.evaluate_terms(sats) - CARRIER)
 
     def _filter_other_tokens(
         self, units: Mapping[int, int], main_fields: Numbers
@@ -229,7 +229,9 @@ class CircuitCallRecorder:
         return (
             coin[0],
             coin[1],
-            self._description.amounts.holding(coin, self._filter_other_tokens(units, main_fields)),
+            self._description.amounts.build_holds(
+                coin, self._filter_other_tokens(units, main_fields)
+            ),
         )
 
     def _list_other_token_payments(

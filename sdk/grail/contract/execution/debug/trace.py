@@ -158,7 +158,10 @@ class CallTrace(Renderable):
         yield "maps", head, [row[: len(head)] for row in entries]
         verbs = {True: "gets", False: "pays"}
         payment_rows = [
-            (f"{party} {verbs[n > 0]}", format_amount(abs(n), self.denominations.of(token)))
+            (
+                f"{party} {verbs[n > 0]}",
+                format_amount(abs(n), self.denominations.get_denomination(token)),
+            )
             for party, token, n in self.payments
         ]
         results = [*payment_rows, *(("emits", event) for event in self.events)]
@@ -174,7 +177,7 @@ class CallTrace(Renderable):
             # A change from or to "no limit" reads "set", since its size means nothing.
             change = Change(*(NO_LIMIT_TEXT if each == NO_LIMIT else each for each in change))
             return name, *amounts, _format_change(change, declared)
-        token = self.denominations.of(name.partition("holds ")[2])
+        token = self.denominations.get_denomination(name.partition("holds ")[2])
         cells = [
             make_amount_cell(value, token) if type(value) is int else _to_cell(value)
             for value in change
@@ -360,7 +363,7 @@ class CallTraceBuilder:
         other_numbers, effects = effects.with_all_tokens(self._description.amounts)
         tokens = [
             self._find_denomination(number)
-            or NO_DECIMALS.of(str(self._decode_value(TOKEN, number)))
+            or NO_DECIMALS.get_denomination(str(self._decode_value(TOKEN, number)))
             for number in (*numbers, *other_numbers)
         ]
         token_names = [self._name, *(token.name for token in tokens), "sats"]
@@ -438,7 +441,7 @@ class CallTraceBuilder:
         )
 
     def _decode_value(self, type_: Scalar, number: int) -> Value:
-        return type_.brief(number, self._name_of)
+        return type_.format_briefly(number, self._name_of)
 
     def _decode_argument(self, type_: AbiType, argument: Any) -> Value:
         match type_:
@@ -597,7 +600,7 @@ def _select_tokens(values: Iterable[tuple[str, AbiType, Any]]) -> dict[str, int]
         leaf.path: leaf.number or 0
         for name, type_, number in values
         if isinstance(type_, Scalar) and isinstance(number, int)
-        for leaf in type_.leaves(number, name)
+        for leaf in type_.iter_leaves(number, name)
         if leaf.type in (TOKEN, APP)
     }
 

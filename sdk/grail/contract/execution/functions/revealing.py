@@ -120,7 +120,7 @@ def _copy_as_revealed(value: Field) -> Field:
     circuit = get_circuit(value)
     key = frozenset(value.terms.items())
     if key not in circuit.revealed:  # only once, so that a map sees both uses as one key
-        with circuit.guarded(None):
+        with circuit.use_guard(None):
             copy = circuit.hint(Op.ADD, value, Field.constant(0))
             circuit.define_wire(copy, Op.ADD, value)
             copy.assert_equal(value, "is not the revealed value")

@@ -59,10 +59,10 @@ def count_traced_characters(text: Field, width: int = ID_BITS) -> Field:
         return Field.constant(count_characters(text.value))
     circuit = get_circuit(text)
     count = Field.constant(0)
-    with circuit.statement(NO_TEXT):
+    with circuit.open_statement(NO_TEXT):
         bits = decompose(text, width)
         for offset in range(0, width, 8):
-            count += (~is_zero(bits.number(offset, offset + 8))).field
+            count += (~is_zero(bits.to_number(offset, offset + 8))).field
             if offset + 8 <= width:
                 count -= (bits[offset + 7] & ~bits[offset + 6]).field
         return circuit.materialise(count).named(f"len({text.name})" if text.name else "")

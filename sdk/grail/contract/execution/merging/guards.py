@@ -69,12 +69,12 @@ def split_guard(
     """Return the guards of both sides of the branch that has this index in its run."""
     outer_field = Field.constant(1) if outer is None else outer.field
     is_secret = outer_field.secret or test.element.secret
-    with circuit.guarded(None):
+    with circuit.use_guard(None):
         true_field = circuit.allocate(
             circuit.compute(Op.MUL, outer_field, test.element), secret=is_secret
         )
         false_field = circuit.allocate(circuit.register(outer_field - true_field), secret=is_secret)
-        with circuit.statement(BRANCH_MESSAGE, true=true_field, false=false_field):
+        with circuit.open_statement(BRANCH_MESSAGE, true=true_field, false=false_field):
             circuit.enforce(outer_field, test.element, true_field)
             circuit.enforce(outer_field - true_field, Field.constant(1), false_field)
     zero = Field.constant(0)

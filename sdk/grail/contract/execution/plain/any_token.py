@@ -65,7 +65,7 @@ class AnyPlaces(Places):
         if coin is None:
             return CoinBalances(super().units(None))
         holdings = (*coin.holds[: len(self._tokens)], coin.holds[-1])
-        return CoinBalances(map(Unsigned, holdings), self._amounts.others(coin).items())
+        return CoinBalances(map(Unsigned, holdings), self._amounts.get_other_balances(coin).items())
 
     def check_keys(self, holding: Iterable[object]) -> None:
         """Raise `InvalidInput` if two tokens in the dict of `tx.open` might have been equal."""
@@ -77,11 +77,13 @@ class AnyPlaces(Places):
         """Check what the coins and payments of a `PlainCall` hold, and add it to `tx.after`."""
         amounts = self._amounts
         input_counts = Counter(coin.kind for coin in tx.before)
-        named_tokens = {token for coin in tx.before for token in amounts.named(*coin[:2])}
+        named_tokens = {
+            token for coin in tx.before for token in amounts.list_named_tokens(*coin[:2])
+        }
         for coin in tx.after:
             input_counts[coin.kind] -= 1
             if input_counts[coin.kind] < 0 or not coin.kind:
-                named_tokens.update(amounts.named(*coin[:2]))
+                named_tokens.update(amounts.list_named_tokens(*coin[:2]))
         for live_coin, coin in zip((*tx.live, *tx.answered), (*tx.after, *tx.payouts), strict=True):
             holder = rejections.format_holder(
                 type(live_coin).__name__, is_main_utxo=live_coin is tx.main_utxo
@@ -90,7 +92,7 @@ class AnyPlaces(Places):
                 live_coin._grail_units,  # noqa: SLF001
                 is_main_utxo=live_coin is tx.main_utxo,
             ):
-                if token not in amounts.named(*coin[:2]):
+                if token not in amounts.list_named_tokens(*coin[:2]):
                     raise Refusal(rejections.format_unnamed_token(holder)).at(line)
                 if token not in named_tokens:
                     raise Refusal(rejections.format_replaced_coin(holder)).at(line)
@@ -110,7 +112,7 @@ class AnyPlaces(Places):
             other_units = live_coin._grail_units.others  # noqa: SLF001
             other_balances = {slot.token: int(n) for slot, n in other_units.items()}
             tx.after[index] = tx.after[index]._replace(
-                holds=amounts.holding(tx.after[index], other_balances)
+                holds=amounts.build_holds(tx.after[index], other_balances)
             )
         movements = amounts.build_token_order((*tx.before, *tx.after), tx.paid, tx.received)
         if movements.tokens or any(isinstance(slot, Other) for _, slot, _ in tx.paid):

@@ -42,7 +42,7 @@ class IntOutOfRange(Unsatisfied, InvalidInput):
 
 
 class Refusal(Exception):
-    """The app rejects a call. This is cheap to raise; `error` builds the user's exception.
+    """The app rejects a call. This is cheap to raise; `make_error` builds the user's exception.
 
     - `values`: the operands of the operation that failed, by their roles.
     - `field`: the field whose new value does not fit, if that is the cause.
@@ -124,7 +124,7 @@ class Refusal(Exception):
             return steps[-1].tb_frame.f_code.co_filename, steps[-1].tb_lineno
         return self._place or ("", 0)
 
-    def error(self) -> Unsatisfied:
+    def make_error(self) -> Unsatisfied:
         """Return the error for the user. Its traceback has the app's own frames."""
         text = str(self)
         values = {role: int(number) for role, number in self.values.items()}

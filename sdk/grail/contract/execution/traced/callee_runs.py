@@ -172,7 +172,7 @@ def record_callee_span(
     one = Field.constant(1)
     first_constraint = len(circuit.constraints)
     comparison_count = len(circuit.comparisons)
-    with circuit.statement(label):
+    with circuit.open_statement(label):
         circuit.enforce(one, one, one)
 
     def close_span() -> None:

@@ -17,7 +17,7 @@ from grail.protocol.charms.fact_list import IN, OUT, OWN, Fact, FieldRef, Name
 def declare_action(layout: Layout, rule: Callable[..., None], call: TracedCall, number: int) -> Any:
     """Declare one execution path (`rule`) as an action, with the coins and facts that it uses."""
     kinds = layout.kinds
-    gives = Counter(layout.number(type(coin)) for coin in call.live)
+    gives = Counter(layout.get_kind_number(type(coin)) for coin in call.live)
     return zkapp.action(
         number,
         takes={kinds[kind]: count for kind, count in call.taken.items()},

@@ -34,7 +34,7 @@ def describe_execution_path(
     """Describe an execution path as data."""
     coins = tuple(
         CoinAfter(
-            layout.number(type(coin)),
+            layout.get_kind_number(type(coin)),
             tuple(map(_to_terms, call.state_of(coin))),
             tuple((ref, _to_terms(get_coin_units(coin)[ref].element)) for ref in layout.refs)
             + _describe_dynamic_amounts(call.tokens.kept(coin)),

@@ -41,7 +41,7 @@ def settle_nested_call(call: TracedCall, run: TracedCall, token: Token, name: st
         if call._layout.any_token or run._layout.any_token:
             dynamic_flows.append((token_id, amount))
             continue
-        with circuit.statement(unknown_token_message):
+        with circuit.open_statement(unknown_token_message):
             candidates = {
                 caller_ref: value
                 for caller_ref, value in caller_tokens.items()
@@ -78,7 +78,7 @@ def credit_main_utxo(
     unknown_token_message = rules.UNNAMED_TOKEN.format(name)
     for token_id, amount in dynamic_flows:
         if not _is_zero(amount):
-            with circuit.statement(unknown_token_message):
+            with circuit.open_statement(unknown_token_message):
                 is_unmatched = _credit_matching_token(amounts, token_id, amount, caller_tokens)
                 unmatched_flows.append((token_id, is_unmatched * amount))
     # What the sender has paid in may go to the callee, so returning the rest is no mistake.
@@ -91,7 +91,7 @@ def credit_main_utxo(
             minimum = CARRIER if key is SATS else 0
             units[key] = _add_checked(units[key].element, amount, message, minimum)
             call.gained[key] = call.gained.get(key, ZERO) + amount
-    with circuit.statement(unknown_token_message):
+    with circuit.open_statement(unknown_token_message):
         totals = list(_sum_flows_by_token(unmatched_flows))
         if not call._layout.any_token:
             for _, total in totals:

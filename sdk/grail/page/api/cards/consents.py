@@ -46,7 +46,9 @@ async def add_wallet_rejection(
         offer.consent = offer.consent or "Accept this change and send"
     except (InvalidInput, Refused) as error:
         if not offer.consent:  # otherwise, the offer's quote has stated it
-            call.warnings.append(call.session.labels.named(describe_error(error, reader).message))
+            call.warnings.append(
+                call.session.labels.replace_ids_with_names(describe_error(error, reader).message)
+            )
             offer.consent = ACCEPT_RISK
     return ()
 

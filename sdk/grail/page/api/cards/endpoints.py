@@ -182,7 +182,9 @@ def _make_deal(call: ApiCall, offer: Offer, drafts: Sequence[Assembled]) -> _Dea
         limits = {**limits, SATS: -balance}
     labels = call.session.labels
     # A name can pass to a newer token before the card is sent.
-    by_id = {name if name == SATS else str(labels.token(name)): n for name, n in limits.items()}
+    by_id = {
+        name if name == SATS else str(labels.resolve_token(name)): n for name, n in limits.items()
+    }
     if offer.drafts:  # the wallet checks each transaction alone, and only the fee as a sum
         part_limits = {name: str(min(units, 0)) for name, units in by_id.items()}
         request = msgspec.structs.replace(offer.request, balance_limits=part_limits)

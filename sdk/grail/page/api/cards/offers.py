@@ -131,7 +131,7 @@ async def offer_payment(call: ApiCall, body: wallets.Payment) -> Offer:
     """The card of a payment."""
     offer = Offer(body, "Pay", names_payment=True, rows=[("to", body.to)])
     offer.is_exact = is_max_word(body.amount)
-    if call.session.payee(body.to) == open_local_wallet(call.session, body.wallet).script:
+    if call.session.resolve_payee(body.to) == open_local_wallet(call.session, body.wallet).script:
         offer.details["notices"] = ["This pays the wallet itself, so the amount stays in it."]
     return offer
 
@@ -164,7 +164,7 @@ async def offer_recovery(_: ApiCall, body: wallets.OfDeposit) -> Offer:
 async def offer_peg_out(call: ApiCall, body: wallets.PegOut) -> Offer:
     """The card of a peg-out, with the sums for all its transactions."""
     wallet = open_local_wallet(call.session, body.wallet)
-    payee = wallet.script if body.to is None else call.session.payee(body.to)
+    payee = wallet.script if body.to is None else call.session.resolve_payee(body.to)
     units = wallets.read_peg_out_amount(wallet, body)
     fee_limit = FeeLimit(body.fee_limit)
     if units == MAX:
@@ -215,7 +215,7 @@ async def offer_swap(call: ApiCall, body: SwapWish) -> Offer:
     size = body.amount
     if is_max_word(size):
         await call.session.refresh()  # the token may be new
-        token = call.session.labels.token(body.give)
+        token = call.session.labels.resolve_token(body.give)
         size = f"{await _measure_balance(call, body.wallet, token)} units"
     slippage = read_slippage(None, body.slippage_percent)
     options: dict[str, Any] = {"require_units": body.require_units, "in_btc": body.in_btc}
@@ -340,7 +340,7 @@ def _offer_liquidity(call: ApiCall, quote: LiquidityQuote, request: Any, slippag
     has_shares = quote.prices is None
     is_deposit = quote.max_in is not None
     if has_shares and is_deposit:
-        shares = call.session.labels.show(quote.pool.token)
+        shares = call.session.labels.format_token(quote.pool.token)
         limits[shares] = math.floor(quote.size * (1 - Fraction(slippage, PER_WHOLE)))
     offer = Offer(request, "Add liquidity", gets=quote.gets, limits=limits, slippage=slippage)
     offer.rows = quote.format_card_rows(slippage)
@@ -356,7 +356,7 @@ def _offer_liquidity(call: ApiCall, quote: LiquidityQuote, request: Any, slippag
 
 async def _has_unconfirmed_calls(call: ApiCall) -> bool:
     """Whether others have just used the pool. A quote has all guards but that against them."""
-    return (await liquidity.open_requested_pool(call)).pool_in_block() is not None
+    return (await liquidity.open_requested_pool(call)).find_main_utxo_before_others() is not None
 
 
 def _read_liquidity_slippage(

@@ -171,7 +171,7 @@ def test_a_call_is_refused_if_a_rival_has_emptied_the_coin_since_its_preview(net
 def test_a_description_alone_tells_the_tokens_and_the_chain_alone_traces_them(net):
     described = describe(Baskets)
     parsed = app_bytes.parse(app_bytes.serialize(described), described.compiled.bundle)
-    [ours], [read] = (each.method("send").paths for each in (described, parsed))
+    [ours], [read] = (each.get_method("send").paths for each in (described, parsed))
     assert (read.coins, read.payments) == (ours.coins, ours.payments)
     receipt = net.wallet("alice").use(net.app("B").send(1, "SALT", 7, "bob"))
     net.mine()

@@ -165,8 +165,8 @@ def test_a_description_keeps_the_calls_and_reads(honest):
     read = app_bytes.parse(app_bytes.serialize(honest), honest.compiled.bundle)
     assert (read.apps, read.app_rules) == ({"counter": "Counter"}, honest.app_rules)
     for name in ("go", "entry"):
-        assert read.method(name).paths[0].links == honest.method(name).paths[0].links
-    [call] = read.method("go").paths[0].calls
+        assert read.get_method(name).paths[0].links == honest.get_method(name).paths[0].links
+    [call] = read.get_method("go").paths[0].calls
     assert (call.method, call.coins, len(call.accesses)) == ("mark", ("ticket",), 1)
 
 

@@ -64,7 +64,10 @@ def test_a_price_reaches_the_app_that_verifies_it():
 
 
 def test_the_callers_own_circuit_verifies_the_signature():
-    [theirs], [ours] = describe(Feed).method("note").paths, describe(Relay).method("relay").paths
+    [theirs], [ours] = (
+        describe(Feed).get_method("note").paths,
+        describe(Relay).get_method("relay").paths,
+    )
     said = [
         {claim.message for claim in way.claims if "price" in claim.message}
         for way in (ours, theirs)

@@ -88,7 +88,7 @@ def test_it_works_in_the_shell_and_the_page(calendar, tmp_path, monkeypatch):
         assert "given as a datetime.date" in app.book.__doc__
         told("app", "use", "DAYS", "book", "2027-01-01", "-w", "alice")
         assert told("app", "show", "DAYS")["state"]["last"] == "2027-01-01"
-        [parameter] = describe_parameters(app.inner, app.inner.description.method("book"))
+        [parameter] = describe_parameters(app.inner, app.inner.description.get_method("book"))
         assert 'name="arguments.day"' in str(_render_parameter_field(parameter, ()))
         call = {"wallet": "alice", "arguments": {"day": "2026-12-31"}}
         assert served.post("apps/DAYS/use/book", **call)["wrote"] == {"prices[2026-12-31]": "6"}

@@ -55,7 +55,7 @@ def furnished(net):
             value = alice.deploy(Shop(left=usd, right=oil), name="SHOP")
         app = alice.deploy(app_with(TYPES[name]), items=[value])
         if inner := getattr(app, "inner", None):
-            return app, inner.description, inner.reader, inner.views(inner.now())
+            return app, inner.description, inner.reader, inner.make_decoder(inner.get_chain_state())
         state = alice._world.apps[app.contract.identity]
         reader = SimulatedReader(alice._world, state.app)
         return app, state.app.outline, reader, Views(alice._world, state)
@@ -138,7 +138,7 @@ def test_each_registered_type_is_tested_here(simulation):
 
 def round_trip(world, name, value):
     app, description, reader, names = world.opened(name)
-    type_ = description.method("put").types["value"]
+    type_ = description.get_method("put").types["value"]
     stored = type_.from_python(value, reader)
     shown = type_.to_python(stored, names)
     assert type_.from_python(shown, reader) == stored
@@ -210,7 +210,7 @@ class Secret(PooledApp):
 
 
 def test_an_app_and_its_coins_may_have_the_names_of_types(world):
-    assert isinstance(describe(Secret).method("close").types["note"], GuardedCoinsType)
+    assert isinstance(describe(Secret).get_method("close").types["note"], GuardedCoinsType)
     assert isinstance(parse_parameter_type("Note"), NoteType)
     app = world.alice.deploy(Secret, seal=SECRET)
     world.alice.use(app.show({part: str(n) for part, n in SECRET.items()}))

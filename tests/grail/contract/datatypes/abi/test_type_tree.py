@@ -61,11 +61,11 @@ def test_build_and_leaves_are_inverses(type_, random, is_result):
         return drawn[path]
 
     stored = type_.build(draw_leaf, "x")
-    leaves = list(type_.leaves(stored, "x"))
+    leaves = list(type_.iter_leaves(stored, "x"))
     numbers = {leaf.path: leaf.number for leaf in leaves}
     present = [leaf for leaf in leaves if leaf.number is not None]
 
-    assert list(numbers) == list(drawn) == [leaf.path for leaf in type_.leaves(None, "x")]
+    assert list(numbers) == list(drawn) == [leaf.path for leaf in type_.iter_leaves(None, "x")]
     assert all(leaf.number == drawn[leaf.path] for leaf in present)
     assert type_.build(lambda path, _: numbers[path], "x") == stored
     decoded = [leaf.type.to_python(leaf.number) for leaf in present if not leaf.is_presence_flag]
@@ -74,7 +74,7 @@ def test_build_and_leaves_are_inverses(type_, random, is_result):
 
 @pytest.mark.parametrize(("pay", "is_set"), [(None, 0), (0, 1)])
 def test_leaves_tell_none_from_zero(pay, is_set):
-    leaves = list(JOB.leaves(JOB.from_python(("GOLD", pay, (3, 4)), None), "job"))
+    leaves = list(JOB.iter_leaves(JOB.from_python(("GOLD", pay, (3, 4)), None), "job"))
     assert leaves == [
         ("job.tier", TIER, 1),
         ("job.pay?", BOOL, is_set),
@@ -96,7 +96,7 @@ def test_leaves_tell_none_from_zero(pay, is_set):
     ],
 )
 def test_lists_messages_and_results_have_leaves(type_, stored, numbers):
-    assert {leaf.path: leaf.number for leaf in type_.leaves(stored, "x")} == numbers
+    assert {leaf.path: leaf.number for leaf in type_.iter_leaves(stored, "x")} == numbers
     assert type_.build(lambda path, _: numbers[path], "x") == stored
 
 

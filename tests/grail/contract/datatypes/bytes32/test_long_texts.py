@@ -134,7 +134,7 @@ def test_a_side_that_is_not_taken_does_not_refuse_a_longer_text():
     for text, flags in ((URI, 5), (FIRST, 9), (URI, 2)):
         alice.use(app.note(text, flags))
     assert (app.state.text, dict(app.state.seen)) == (FIRST, {FIRST: 1})
-    assert len(describe(Notes).method("note").paths) == 1
+    assert len(describe(Notes).get_method("note").paths) == 1
     with grail.local(1, 1, proofs=False, automine=True) as net:
         sim.replay(net)
 

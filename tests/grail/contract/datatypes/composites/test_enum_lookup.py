@@ -24,7 +24,7 @@ def test_the_circuit_accepts_the_values_of_members_and_no_others(base):
             if n > 0:
                 self.x = Stage(n).value
 
-    method = describe(App).method("move")
+    method = describe(App).get_method("move")
     for n in 0, 1, 2:
         method.follow({}, {"n": n})
     with pytest.raises(Unsatisfied):

@@ -237,7 +237,7 @@ def test_a_prover_has_no_choice():
 
 @pytest.mark.parametrize("wrong", [{"side": 2}, {"role": 2}, {"role": 8}])
 def test_the_circuit_refuses_a_number_that_is_no_member(wrong):
-    method, right = pooled_compiler.describe(Chooser).method("choose"), {"side": 1, "role": 5}
+    method, right = pooled_compiler.describe(Chooser).get_method("choose"), {"side": 1, "role": 5}
     method.follow({}, right)
     with pytest.raises(Unsatisfied, match="no member"):
         method.follow({}, right | wrong)

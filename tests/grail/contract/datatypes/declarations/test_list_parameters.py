@@ -128,7 +128,7 @@ def test_once_tells_lists_apart(net):
 
 def test_a_shell_a_form_and_a_file_give_the_same_list(real, tmp_path):
     app, bob = real.app("L").inner, real.wallet("bob")
-    method, file = app.description.method("send"), tmp_path / "wages.csv"
+    method, file = app.description.get_method("send"), tmp_path / "wages.csv"
     file.write_text("address;amount\nbob;5\nbob;7\n")
     forms = [
         from_shell(method, ["payments=bob:5, bob:7"])[1],

@@ -135,4 +135,4 @@ def test_field_declares_a_default_as_in_a_dataclass():
     assert app.state.totals == Totals(14)
     assert app.positions[0].totals == Totals(5)
     sim.check()
-    assert list(describe(define_with_factories()).method("deploy").parameters) == ["boss"]
+    assert list(describe(define_with_factories()).get_method("deploy").parameters) == ["boss"]

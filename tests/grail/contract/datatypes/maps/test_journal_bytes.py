@@ -102,7 +102,7 @@ def test_a_changed_journal_gives_an_error_or_an_app_that_can_be_asked(changes):
         within[at] = random.choice(odd)
         try:
             read = parsed(codec.encode(value))
-            read.method("look").follow({}, {"key": 1}, trees=[*map(Tree, read.maps)])
+            read.get_method("look").follow({}, {"key": 1}, trees=[*map(Tree, read.maps)])
         except DecodeError:
             refused += 1
         except GrailError:
@@ -136,7 +136,7 @@ def test_a_short_program_that_reads_before_its_first_register_is_refused(at):
 
 
 def test_changed_bytes_of_a_short_circuit_give_bytes_or_an_error():
-    way, random = describe(Small).method("state").paths[0], Random(2)
+    way, random = describe(Small).get_method("state").paths[0], Random(2)
     parts, [program] = compact.shorten_circuit(way.r1cs, way.program)
     refused = 0
     for _ in range(300):

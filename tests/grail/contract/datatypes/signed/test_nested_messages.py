@@ -147,7 +147,7 @@ def test_a_signer_cannot_skip_post_init_or_a_field(sim):
 @pytest.mark.parametrize("names", ["a a__b", "a__b c a__d", "a__not_None", "__a", "a__"])
 def test_names_that_only_look_nested_keep_all_their_fields(names):
     shape = parse_message_shape(f"Signed[M {names.replace(' ', ':Number ')}:Number]")
-    leaves = [leaf for type_ in shape.nested_types.values() for leaf in type_.leaves(None)]
+    leaves = [leaf for type_ in shape.nested_types.values() for leaf in type_.iter_leaves(None)]
     assert len(leaves) == len(names.split())
 
 

@@ -236,7 +236,7 @@ class Hall(PooledApp):
 def test_a_coin_that_is_given_keeps_all_else_and_the_sender_gets_the_balance():
     app = Running(Hall, gold=GOLD)
     rent = app("rent")
-    assert (bool(rent.answer), rent.gets()) == (True, [0, -70, -5])
+    assert (bool(rent.answer), rent.compute_net_amounts()) == (True, [0, -70, -5])
     tx = app("hand_on", rent.after[1], BOB)
     seat = dict(zip(app.app.kinds[1].names, tx.after[1].fields, strict=True))
     assert seat == {
@@ -245,14 +245,18 @@ def test_a_coin_that_is_given_keeps_all_else_and_the_sender_gets_the_balance():
         "owners_1": ALICE,
         "name": encode_text_as_number("free"),
     }
-    assert (tx.after[1].holds, tx.paid, tx.gets()) == ((0, 25, 5), [(BOB, 1, 30)], [4, 15, 0])
+    assert (tx.after[1].holds, tx.paid, tx.compute_net_amounts()) == (
+        (0, 25, 5),
+        [(BOB, 1, 30)],
+        [4, 15, 0],
+    )
     assert not app("rent").answer
 
 
 def test_an_escrow_belongs_to_the_owner_with_its_mark():
     app, bid = Running(Hall, gold=GOLD), Coin(ESCROW, (ALICE, 20), (0, 50, 0))
     tx = app("cancel", bid, by=ALICE + (7 << 64))
-    assert (tx.payouts[0].holds, tx.gets()) == ((0, 20, 0), [0, 30, 0])
+    assert (tx.payouts[0].holds, tx.compute_net_amounts()) == ((0, 20, 0), [0, 30, 0])
     assert app.refusal("cancel", bid, by=BOB).message == "not yours"
 
 
@@ -278,7 +282,11 @@ class Toll(PooledApp):
 def test_a_member_of_an_int_enum_computes_as_a_constant_does():
     app = Running(Toll)
     tx = app("enter", 30)
-    assert (tx.gets(), bool(tx.answer), int(tx.main_utxo.fee)) == ([0, -1], False, 10)
+    assert (tx.compute_net_amounts(), bool(tx.answer), int(tx.main_utxo.fee)) == (
+        [0, -1],
+        False,
+        10,
+    )
     assert app.refusal("enter", 31).values == {"left": 30, "right": 31}
 
 
@@ -289,7 +297,7 @@ def test_an_installed_app_can_call_its_base_class():
             super().enter(tx, 10 * amount)
 
     Dearer.__module__ = Dearer.enter.__module__ = "pytest"  # any module in site-packages
-    assert Running(Dearer)("enter", 30).gets() == [0, -2]
+    assert Running(Dearer)("enter", 30).compute_net_amounts() == [0, -2]
 
 
 MISUSES = [
@@ -328,7 +336,7 @@ def run_with_user_errors(source):
     try:
         Running(app_of(source), coin=GOLD)("go", 5)
     except Refusal as rejection:
-        raise rejection.error() from None
+        raise rejection.make_error() from None
 
 
 @pytest.mark.parametrize("line", MISUSES)
