@@ -69,7 +69,7 @@ from grail_devnet.network.peers import check_peer_port
 from grail_devnet.network.progress import show_on_bar
 from grail_devnet.network.restart import format_upgrade_advice, resume, salvage
 from grail_devnet.network.roster_controls import RosterControls
-from grail_devnet.network.startup import Plan, Progress, Started, zkbtc
+from grail_devnet.network.startup import NetworkStarter, Plan, Progress, zkbtc
 from grail_devnet.network.state import (
     Claim,
     clear_unnamed,
@@ -203,7 +203,7 @@ class Devnet(Renderable, FaultControls, RosterControls):
                 report_progress = progress or bar
                 if claim.stale:
                     report_progress("cleaning up a devnet that ended without `down`")
-                startup = Started(plan, claim.folder, backend, report_progress)
+                startup = NetworkStarter(plan, claim.folder, backend, report_progress)
                 manager = (os.getpid(), start_time(os.getpid()) or 0)
                 file = self._portal.call(startup.run, name, manager)
                 miner.save_block_time(file.folder, block_time)

@@ -43,7 +43,7 @@ from grail_devnet.network.launcher import Launcher
 from grail_devnet.network.node_restart import resume_node, start_node_again
 from grail_devnet.network.progress import Notice, StepUpdate
 from grail_devnet.network.readiness import wait_for_signers
-from grail_devnet.network.startup import start_nodes
+from grail_devnet.network.startup import start_replicas
 from grail_devnet.network.state import StateFolder
 from grail_devnet.nsm.__main__ import ALL_READY
 
@@ -303,7 +303,7 @@ async def _resume_operators(file: NetworkFile, backend: ProcessBackend, progress
     launcher = await anyio.to_thread.run_sync(Launcher.again, StateFolder(file.folder), names)
     backend.forget(f"{NSM}-")  # one process now also serves the operators that joined later
     backend.start(NSM, {NSM: launcher.modules_again(names, keys=True)})
-    await start_nodes(names, backend, launcher)
+    await start_replicas(names, backend, launcher)
     for operator in file.operators:
         await _wait_for_enclave_key(backend, operator, nodes[operator.name])
     backend.list_processes()  # saves the enclaves' process ids, which are known by now

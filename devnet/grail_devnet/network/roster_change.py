@@ -58,7 +58,7 @@ from grail_devnet.network.host_settings import tell_hosts
 from grail_devnet.network.launcher import NAME as NSM
 from grail_devnet.network.launcher import Launcher
 from grail_devnet.network.roster_text import rebuild_roster_text
-from grail_devnet.network.startup import READY_SECONDS, Plan, Progress, Started
+from grail_devnet.network.startup import READY_SECONDS, NetworkStarter, Plan, Progress
 from grail_devnet.network.state import StateFolder
 from grail_host.founding import handover, next_roster
 from grail_host.founding.progress import call_enclave
@@ -278,11 +278,13 @@ class RosterChange:
         replicas = max(len(operator.zones) for operator in operators)
         zones = len(clusters.zones_in(operators))
         plan = Plan(first_index + count, replicas=replicas, zones=zones)
-        startup = Started(plan, self.folder, self.backend, self.progress)
+        startup = NetworkStarter(plan, self.folder, self.backend, self.progress)
         startup.token = self.file.token
         indices = range(first_index, first_index + count)
         launcher = replace(Launcher.resume(self.folder), modules_node=f"{NSM}-{first_index + 1}")
-        nodes = [node for node in plan.nodes if operator_of(node) in plan.names[first_index:]]
+        nodes = [
+            node for node in plan.replica_names if operator_of(node) in plan.names[first_index:]
+        ]
         self.backend.start(launcher.modules_node, {NSM: launcher.modules(nodes)})
         await startup.start_operators(self.node, hosts, indices, launcher)
         newcomers = []
@@ -292,7 +294,7 @@ class RosterChange:
                 status = await startup.wait_for(transport, index, deadline)
                 name = genesis.operator_name(index)
                 url = hosts[index].url
-                socket = self.folder.get_socket_path(plan.nodes[index])
+                socket = self.folder.get_socket_path(plan.replica_names[index])
                 newcomers.append(Operator(name, status.key, url, socket, plan.zones_of(index)))
                 self.progress(f"{name} has started")
         await startup.start_standbys(indices, launcher)

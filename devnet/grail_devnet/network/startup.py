@@ -1,7 +1,7 @@
 """Starts a devnet: the Bitcoin node, the enclaves and their hosts, the first roster, and zkBTC.
 
-An operator's node is not a Bitcoin node, but one host with its enclave. The roster is the list of
-operators. Independent steps run at the same time: the circuits compile while bitcoind starts.
+A replica is one host of an operator with its enclave. The roster is the list of operators.
+Independent steps run at the same time: the circuits compile while bitcoind starts.
 """
 
 from __future__ import annotations
@@ -101,18 +101,18 @@ class Plan:
         return zones_of(index, self.replicas, self.zones)
 
     @property
-    def nodes(self) -> list[str]:
-        """The names of the operators' nodes: all first nodes, then all second nodes, and so on."""
-        nodes_per_operator = [
+    def replica_names(self) -> list[str]:
+        """The names of the operators' replicas: all first ones, then all second ones, and so on."""
+        names_by_operator = [
             list(name_replicas(name, self.zones_of(index)).values())
             for index, name in enumerate(self.names)
         ]
-        return [nodes[replica] for replica in range(self.replicas) for nodes in nodes_per_operator]
+        return [names[rank] for rank in range(self.replicas) for names in names_by_operator]
 
 
 @dataclass
-class Started:
-    """A network that is being started. Its file is written when its operators are ready."""
+class NetworkStarter:
+    """Starts a network, and writes its file when its operators are ready."""
 
     plan: Plan
     folder: StateFolder
@@ -164,8 +164,10 @@ class Started:
             self.progress(f"{self.plan.operators} operator{'s' * (self.plan.operators != 1)}")
             statuses = await self._start_all_operators(node, host_ports, launcher)
             self.progress("first roster")
-            first_nodes = self.plan.nodes[: self.plan.operators]
-            sockets = SocketTransport([self.folder.get_socket_path(node) for node in first_nodes])
+            first_replicas = self.plan.replica_names[: self.plan.operators]
+            sockets = SocketTransport(
+                [self.folder.get_socket_path(replica) for replica in first_replicas]
+            )
             keys = [status.key for status in statuses]
             placement = self.plan.replicas, self.plan.zones
             roster = await genesis.agree_on_roster(
@@ -253,7 +255,7 @@ class Started:
         statuses: list[Status] = []
         async with HttpTransport(hosts, timeout=READY_SECONDS) as transport:
             deadline = time.monotonic() + READY_SECONDS
-            modules = launcher.modules(self.plan.nodes, self.key_port)
+            modules = launcher.modules(self.plan.replica_names, self.key_port)
             self.backend.start(NSM, {NSM: modules})
             await self.start_operators(node, hosts, range(len(hosts)), launcher)
             for index in range(len(hosts)):
@@ -265,9 +267,9 @@ class Started:
     async def start_operators(
         self, node: Node, hosts: list[Host], which: range, launcher: Launcher
     ) -> None:
-        """Start the first node of each of these operators."""
+        """Start the first replica of each of these operators."""
         peers = [{"url": host.url, "token": self.folder.hosts_token()} for host in hosts]
-        first_nodes = []
+        first_replicas = []
         for index in which:
             name = operator_name(index)
             zones = self.plan.zones_of(index)
@@ -280,19 +282,19 @@ class Started:
                 node=(node.url, node.cookie),
                 peers=peers,
             )
-            first_nodes.append(next(iter(name_replicas(name, zones).values())))
-        await start_nodes(first_nodes, self.backend, launcher)
+            first_replicas.append(next(iter(name_replicas(name, zones).values())))
+        await start_replicas(first_replicas, self.backend, launcher)
 
     async def start_standbys(self, which: range, launcher: Launcher) -> None:
-        """Start these operators' nodes in other zones. They stand by until they are needed."""
-        nodes = [
-            node
+        """Start these operators' replicas in other zones. They stand by until they are needed."""
+        replicas = [
+            replica
             for index in which
-            for node in list(
+            for replica in list(
                 name_replicas(operator_name(index), self.plan.zones_of(index)).values()
             )[1:]
         ]
-        await start_nodes(nodes, self.backend, launcher)
+        await start_replicas(replicas, self.backend, launcher)
 
     async def wait_for(self, transport: Transport, index: int, deadline: float) -> Status:
         """Return the status of an operator's enclave, once it answers. Raises `Unavailable`."""
@@ -300,8 +302,8 @@ class Started:
         last_error = "no answer yet"
         while time.monotonic() < deadline:
             for process in ("enclave", "host"):
-                node = next(iter(name_replicas(name, self.plan.zones_of(index)).values()))
-                self.backend.check_runs(f"{node}/{process}")
+                replica = next(iter(name_replicas(name, self.plan.zones_of(index)).values()))
+                self.backend.check_runs(f"{replica}/{process}")
             try:
                 reply = await transport.ask(index, Frame(STATUS))
                 return Status.from_fields(reply.unwrap())
@@ -323,7 +325,7 @@ class Started:
                 name,
                 status.key,
                 f"http://127.0.0.1:{port}",
-                self.folder.get_socket_path(self.plan.nodes[index]),
+                self.folder.get_socket_path(self.plan.replica_names[index]),
                 self.plan.zones_of(index),
             )
             for index, (name, port, status) in enumerate(
@@ -344,16 +346,20 @@ class Started:
         )
 
 
-async def start_nodes(nodes: Sequence[str], backend: ProcessBackend, launcher: Launcher) -> None:
-    """Start the hosts of these nodes. Start their enclaves once the security modules listen.
+async def start_replicas(
+    replicas: Sequence[str], backend: ProcessBackend, launcher: Launcher
+) -> None:
+    """Start the hosts of these replicas. Start their enclaves once the security modules listen.
 
     Raises `Unavailable`.
     """
-    with backend.starting_enclaves(launcher.enclaves(nodes)):
-        for node in nodes:
-            backend.start(node, {"host": Hosted(("--config", str(launcher.folder.host(node))))})
+    with backend.starting_enclaves(launcher.enclaves(replicas)):
+        for replica in replicas:
+            backend.start(
+                replica, {"host": Hosted(("--config", str(launcher.folder.host(replica))))}
+            )
         deadline = time.monotonic() + READY_SECONDS
-        missing_sockets = [launcher.folder.get_module_socket_path(node) for node in nodes]
+        missing_sockets = [launcher.folder.get_module_socket_path(replica) for replica in replicas]
         while missing_sockets := [path for path in missing_sockets if not path.is_socket()]:
             backend.check_runs(f"{launcher.modules_node}/{NSM}")
             backend.check_runs(f"{NSM}/{NSM}")  # joiners need its key service too

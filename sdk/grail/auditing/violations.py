@@ -33,14 +33,19 @@ class Violation:
 
 
 class InvariantChecker:
-    """Checks steps on the chain of an app, or on that of a mutant, which lacks a rule."""
+    """Checks steps on the chain of an app, or on that of a mutant, which lacks a rule.
 
-    def __init__(self, chain: AuditChain, fixed_paths: Collection[str] = ()) -> None:
+    `original_chain` runs the complete app. A method's `chain` is that one, or a mutant's.
+    """
+
+    def __init__(self, original_chain: AuditChain, fixed_paths: Collection[str] = ()) -> None:
         """Shrinking keeps the deploy arguments in `fixed_paths`."""
-        self.chain = chain
+        self.original_chain = original_chain
         self._fixed_paths = fixed_paths
-        self.invariants = list_invariants(chain.app)
-        self._exemptions = [e for e in EXEMPTIONS if not has_invariant(chain.app, e.invariant)]
+        self.invariants = list_invariants(original_chain.app)
+        self._exemptions = [
+            e for e in EXEMPTIONS if not has_invariant(original_chain.app, e.invariant)
+        ]
         self.used_exemptions: set[Exemption] = set()
         """The exemptions that the complete app has needed."""
         self.failed_sequences: list[list[StepInput]] = []
@@ -79,7 +84,7 @@ class InvariantChecker:
     def _is_exempt(self, failure: Invariant, flagged: FlaggedStep) -> bool:
         for exemption in self._exemptions:
             # If only a mutant needs an exemption, then the missing rule has made a difference.
-            is_available = flagged.chain is self.chain or exemption in self.used_exemptions
+            is_available = flagged.chain is self.original_chain or exemption in self.used_exemptions
             is_relevant = exemption.invariant == failure.name and not failure.raised
             if is_available and is_relevant and exemption.applies(flagged):
                 self.used_exemptions.add(exemption)
@@ -99,7 +104,7 @@ class InvariantChecker:
         An invariant may measure an action by a view method, which needs the complete view method.
         Or it may test the view method itself, which needs the view method without the removed rule.
         """
-        original = self.chain
+        original = self.original_chain
         view_invariants: list[Invariant] = []
         step = Step(
             original, call, original.get_visible_state(was), original.get_visible_state(now), result
@@ -134,7 +139,7 @@ class InvariantChecker:
         if invariant is None:
             return None
         steps = [*node.list_steps(), step]
-        if chain is self.chain:
+        if chain is self.original_chain:
             self.failed_sequences.append(steps)
         return self.shrink_violation(chain, steps, Violation(invariant, [step], [result]))
 

@@ -82,7 +82,7 @@ def parse_method_arguments(
 
 def parse_argument(type_: AbiType, text: str) -> object:
     """Convert a word, or the file that `@FILE` names, to a value. Raises `InvalidInput`."""
-    match type_.file if text.startswith("@") else "":
+    match type_.file_format if text.startswith("@") else "":
         case "table" if is_file_reference(text):
             return parse_list_reference(text)
         case "text":

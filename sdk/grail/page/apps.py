@@ -165,7 +165,7 @@ async def _render_zkbtc_page(request: PageRequest) -> PageResponse:
     if losses := render_vault_losses(session, reserves):
         sections.insert(0, losses)
     if not is_visitor(session):
-        thief = str(request.asked.get("wallet", ""))
+        thief = str(request.fields.get("wallet", ""))
         sections.append(render_section("theft", render_zkbtc_theft_forms(session, thief)))
     return await _render_simple_page(request, session.zkbtc, sections, in_sats)
 

@@ -50,7 +50,7 @@ async def render_class_page(request: PageRequest) -> PageResponse:
 
 async def set_mining_permission(request: PageRequest) -> str:
     """Set who may mine."""
-    miners = request.asked.get("who")
+    miners = request.fields.get("who")
     if miners not in ("everybody", "teacher"):
         raise InvalidInput(f"who: got {miners!r:.40}, expected everybody or teacher")
     class_list.set_student_mining(request.session.store, allowed=miners == "everybody")

@@ -39,7 +39,7 @@ SEARCH_HELP = (
 async def handle_search(request: PageRequest) -> PageResponse | str:
     """Redirect to the view that was searched for, or explain what can be found."""
     await request.session.refresh()
-    text = str(request.asked.get("q", ""))
+    text = str(request.fields.get("q", ""))
     if text.strip() and (path := names.resolve_search(request.session, text)):
         return path
     return PageResponse(

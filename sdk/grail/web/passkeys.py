@@ -122,7 +122,7 @@ class PasskeyPage:
             return PageResponse(title, [_render_prompt(webauthn_options)])
 
         async def accept_response(request: PageRequest) -> Mapping[str, Any]:
-            responses.append(parse(request.asked))
+            responses.append(parse(request.fields))
             self._ended.set()
             return {"said": "Done. You can close this page."}
 

@@ -85,7 +85,7 @@ def test_a_plot_draws_the_fields_that_change(sale):
 
 @pytest.mark.parametrize("name", ["curve.price", "curve.last.units", "limit"])
 def test_the_web_chart_draws_fields_of_records_and_skips_none(sale, name):
-    request = SimpleNamespace(asked={"chart": name}, path="/apps/sale")
+    request = SimpleNamespace(fields={"chart": name}, path="/apps/sale")
     series = collect_series(sale.history(), sale.state, [], None, {})
     chart = render_chart_section(request, series, {})
     assert f'aria-current="true">{name}<' in chart.lower()

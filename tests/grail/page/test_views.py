@@ -212,7 +212,7 @@ def test_D5_text_from_others_stays_text_on_the_page(net: Connection, page: Page,
 
 
 def test_a_page_far_past_the_end_of_a_list_is_empty() -> None:
-    visit = PageRequest(None, "/blocks", asked={"page": "9" * 30})
+    visit = PageRequest(None, "/blocks", fields={"page": "9" * 30})
     assert paged(visit, range(100), 25)[0] == []
 
 

@@ -43,7 +43,7 @@ def hub():
             return PageResponse("Front", [])
 
         async def pay(visit):
-            paid.append(visit.asked)
+            paid.append(visit.fields)
             return {}
 
         def opened():

@@ -30,10 +30,10 @@ async def hello(visit: PageRequest) -> PageResponse:
 
 
 async def save(visit: PageRequest) -> str | Mapping[str, Any]:
-    if "wrong" in visit.asked:
+    if "wrong" in visit.fields:
         raise InvalidInput("got <b>wrong</b>", hint="say it right")
-    SENT.append(dict(visit.asked))
-    return {"saved": visit.named["name"]} if "script" in visit.asked else "hello"
+    SENT.append(dict(visit.fields))
+    return {"saved": visit.named["name"]} if "script" in visit.fields else "hello"
 
 
 @pytest.fixture

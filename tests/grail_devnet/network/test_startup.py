@@ -24,5 +24,5 @@ def test_a_joiner_reports_the_death_of_its_modules_or_the_key_service(
     backend = MagicMock(check_runs=check_runs)
     launcher = MagicMock(folder=StateFolder(tmp_path), modules_node="nsm-5")
     with pytest.raises(Unavailable) as caught:
-        anyio.run(startup.start_nodes, ["operator-05"], backend, launcher)
+        anyio.run(startup.start_replicas, ["operator-05"], backend, launcher)
     assert caught.value is crash

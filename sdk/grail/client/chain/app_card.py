@@ -40,35 +40,34 @@ class ChainApp:
         self.freshness = freshness
 
     def read_state(self) -> CoinView:
-        """See `AppSource`."""
+        """Return the main UTXO as of the session's last refresh."""
         return self._app.get_known_state()
 
     def read_positions(self) -> tuple[int, Iterable[CoinView]]:
-        """See `AppSource`."""
+        """Return the number of guarded coins and open escrows, and a lazy iterator of them."""
         app = self._app
-        views = app.make_decoder(app.get_chain_state())
+        decoder = app.make_decoder(app.get_chain_state())
         nft = app.contract.nft
         coins = [coin for coin in app.list_guarded_coins() if kind_of(coin.charms[nft])]
         escrows = app.get_open_escrows().values()
-        return len(coins) + len(escrows), chain(
-            map(views.decode_coin, coins), map(views.decode_escrow, escrows)
-        )
+        views = chain(map(decoder.decode_coin, coins), map(decoder.decode_escrow, escrows))
+        return len(coins) + len(escrows), views
 
     def list_recent_calls(self) -> Sequence[AppEvent]:
-        """See `AppSource`."""
+        """Return up to `CHART_CALLS` calls, the oldest first."""
         versions = islice(iter_main_versions(self._app), CHART_CALLS)
         return list(iter_actions_at(self._app, versions))[::-1]
 
     def open_metrics(self) -> MetricSource:
-        """See `AppSource`."""
+        """Return the source of the app's metrics."""
         return ChainSource(self._app)
 
     def build_market(self) -> Quotes:
-        """See `AppSource`."""
+        """Return the exchange as it is now."""
         return build_current_market(self._app)
 
     def iter_recent_prices(self) -> Iterator[tuple[int | None, float | None]]:
-        """See `AppSource`."""
+        """Yield heights and known prices for up to `CHART_PRICES` calls, the newest first."""
         calls = self.list_recent_calls()
         if len(calls) > CHART_PRICES:
             step = (len(calls) - 1) / (CHART_PRICES - 1)

@@ -99,9 +99,8 @@ class Faucet:
         """Return the amount of this address's first payment, which a restart must not change."""
         session = self._connection.session
         for key in session.outbox.list_idempotency_keys(session.load_faucet().script):
-            paid_address, _, sats = key.partition("-")
-            if paid_address == address and sats.isdecimal():
-                return int(sats)
+            if (sats := _parse_sats_key(key, address)) is not None:
+                return sats
         return self.offer.sats
 
     @contextmanager
@@ -198,7 +197,14 @@ async def _check_cancels_nothing(
 
 
 def _make_sats_key(address: str, sats: int) -> str:
+    """Return a payment's idempotency key. It is the only stored record of the amount."""
     return f"{address}-{sats}"
+
+
+def _parse_sats_key(key: str, address: str) -> int | None:
+    """Return the amount in a key of `_make_sats_key` for this address; None for any other key."""
+    paid_address, _, sats = key.partition("-")
+    return int(sats) if paid_address == address and sats.isdecimal() else None
 
 
 def _make_token_key(address: str, token: App) -> str:

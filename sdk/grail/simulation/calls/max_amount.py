@@ -23,7 +23,8 @@ def resolve_max(
     """Return the arguments with the number for their "max", if any. Raises as `find_max` does."""
     if type(arguments) is not WrittenArguments or not (request := arguments.parsed.max_request):
         return arguments
-    position = [*state.app.plain.methods[action].types].index(request.parameter)
+    parameter_types = state.app.plain.methods[action].types
+    position = [*parameter_types].index(request.parameter)
 
     def insert_number(stored: int) -> list[Any]:
         return [*arguments[:position], stored, *arguments[position + 1 :]]
@@ -37,7 +38,7 @@ def resolve_max(
             if isinstance(refusal, Refusal) and (operation := find_failed_operation(refusal)):
                 attach_difference(error, operation)
             raise
-        plan.compute_balances()
+        plan.check_funds()
         runs = [call.tx for call in (plan, *plan.called)]
         writes = [
             ((index, key), get_map_reads(entries).get(key), row)

@@ -354,6 +354,10 @@ class Plan:
                 flows.append((owner, SATS_NUMBER, CARRIER))
         return flows
 
+    def check_funds(self) -> None:
+        """Raise `InsufficientFunds` if the sender cannot pay for this call alone."""
+        self.compute_balances()
+
     def compute_balances(self) -> NewBalances:
         """Return the balances after this call alone. Raises `InsufficientFunds`."""
         holdings = self.world.balances.get(self.sender)

@@ -44,7 +44,7 @@ def warn_of_large_trade(plan: Plan, slippage: int = 0) -> None:
     for units, reserve in zip(plan.gets, reserves):  # noqa: B905 -- faster
         if units < 0 and -100 * units > reserve:
             if message := measure_call_loss(plan).format_warning(slippage):
-                plan.compute_balances()  # an error comes before a warning
+                plan.check_funds()  # an error comes before a warning
                 warn(UserWarning(message))
             return
 

@@ -72,7 +72,7 @@ class ListOf(AbiType):
     types: tuple[Scalar, ...]
     least: int
     most: int
-    file = "table"
+    file_format = "table"
 
     def __post_init__(self) -> None:
         items = ",".join(type_.name for type_ in self.types)
@@ -179,7 +179,7 @@ class SignedMessageType(AbiType):
 
     shape: MessageShape
     kind = "text"
-    file = "text"
+    file_format = "text"
 
     def __post_init__(self) -> None:
         vars(self)["name"] = self.shape.type_name
@@ -209,7 +209,7 @@ class NamedPartsType(AbiType):
 
     name: str
     parts: tuple[str, ...] = ()
-    file = "json"
+    file_format = "json"
     pasted = "paste dict(oracle.sign(...))"
     hint = "have an oracle sign the value: oracle.sign(app, value)"
 

@@ -399,7 +399,7 @@ class _Seal(_Digits):
     hint = "wrap the number: grail.Secret(7)"
     given_as = "a grail.Secret"
     pasted = "paste secret.seal"
-    file = "json"
+    file_format = "json"
     is_secret = True
     in_lists = False
     is_printed_as_number = True

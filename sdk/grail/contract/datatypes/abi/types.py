@@ -65,7 +65,7 @@ class AbiType:
     """For a form: what to enter, if the kind does not say it."""
     choices: tuple[str, ...] = ()
     """For a form: the texts of all values, if they are few."""
-    file: Literal["", "json", "text", "table"] = ""
+    file_format: Literal["", "json", "text", "table"] = ""
     """What the file has that `@FILE` names in a shell. If empty, `@` is an ordinary character."""
     is_secret = False
     """Whether errors must not repeat a value."""

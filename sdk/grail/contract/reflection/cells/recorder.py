@@ -1,5 +1,6 @@
-"""Builds a `CellHistory` from IPython's events.
+"""Records a notebook's cells, so that a deploy can tell whether a class uses an outdated value.
 
+`import grail` starts one recorder for each shell. It builds a `CellHistory` from IPython's events:
 IPython's own history has neither the ids of cells nor the places at which they failed.
 """
 
@@ -57,8 +58,10 @@ class CellRecorder:
     def __init__(self, shell: Any) -> None:
         self._shell = shell
         self._history = CellHistory()
-        self._started: _StartedCell | None = None
+        self._running_cell: _StartedCell | None = None
+        """The running cell. `_history` gets it only when it ends."""
         self._deleted_cells = self._read_deleted_cells()
+        """The ids of the cells that the front end's last request reported as deleted."""
         self._add_earlier_cells()
         shell.events.register("pre_run_cell", self._before_cell)
         shell.events.register("post_run_cell", self._after_cell)
@@ -76,7 +79,7 @@ class CellRecorder:
     def read_history(self) -> tuple[CellHistory, CellRun | None]:
         """Return the history up to the running statement, and the running cell."""
         history = self._history.copy()
-        if (started := self._started) is None:
+        if (started := self._running_cell) is None:
             return history, None
         frame = _find_cell_frame(started.thread)
         position = _get_position(frame.f_code, frame.f_lasti) if frame else None
@@ -135,13 +138,15 @@ class CellRecorder:
         cell_id = cell_id or read_cell_id(self._shell)
         run = CellRun(self._history.run_count, number, cell_id, source.rstrip())
         object_ids = {name: id(value) for name, value in self.namespace.items()}
-        self._started = _StartedCell(run, parse_cell(source), object_ids, threading.get_ident())
+        self._running_cell = _StartedCell(
+            run, parse_cell(source), object_ids, threading.get_ident()
+        )
 
     def _after_cell(self, result: Any) -> None:
-        started = self._started
+        started = self._running_cell
         if started is None or _find_cell_frame(threading.get_ident()):
             return
-        self._started = None
+        self._running_cell = None
         # The result is None if an interrupt has cancelled a cell with `await`.
         cell_id = getattr(getattr(result, "info", None), "cell_id", None)
         run = replace(started.run, cell_id=started.run.cell_id or cell_id)
