@@ -23,7 +23,7 @@ from typing import Self
 from grail.apps.zkbtc.roster import check_provable
 from grail.bitcoin.tx import Tx
 from grail.calls.sync_calls import Portal
-from grail.client.chain.founding import Deployed
+from grail.client.chain.founding import DeployReport
 from grail.client.keys.folder import read_folder_path
 from grail.client.keys.network import NetworkKeys
 from grail.contract.circuits.compiler import CompiledApp
@@ -69,9 +69,9 @@ from grail_devnet.network.peers import check_peer_port
 from grail_devnet.network.progress import show_on_bar
 from grail_devnet.network.restart import format_upgrade_advice, resume, salvage
 from grail_devnet.network.roster_controls import RosterControls
-from grail_devnet.network.startup import NetworkStarter, Plan, Progress, zkbtc
+from grail_devnet.network.startup import NetworkPlan, NetworkStarter, Progress, zkbtc
 from grail_devnet.network.state import (
-    Claim,
+    FolderClaim,
     clear_unnamed,
     end_network,
     stop_manager,
@@ -167,7 +167,7 @@ class Devnet(Renderable, FaultControls, RosterControls):
             bitcoind=bitcoind,
             containers=containers,
         )
-        plan = Plan(
+        plan = NetworkPlan(
             operators,
             quorum,
             deploy,
@@ -185,7 +185,7 @@ class Devnet(Renderable, FaultControls, RosterControls):
             plan = replace(plan, keys=NetworkKeys.from_folder(keys, show_progress=progress is None))
         if notice := saved_states.set_aside(path):
             notebook.show_note(notice)
-        self._claim = claim = Claim.take(path, daemon=daemon)
+        self._claim = claim = FolderClaim.take(path, daemon=daemon)
         try:
             backend = backends.choose_backend(
                 claim.folder.path, containers=containers, replicas=replicas
@@ -300,7 +300,7 @@ class Devnet(Renderable, FaultControls, RosterControls):
         """Start a network from its folder, perhaps under a new `name`. The folder always stays."""
         old_file = load(path)
         old_file = replace(old_file, name=name or old_file.name)
-        self._claim = claim = Claim.take(path, daemon=daemon, keep=True)
+        self._claim = claim = FolderClaim.take(path, daemon=daemon, keep=True)
         self._portal = Portal()
         self._nodes = []
         backend = backends.attach_backend(claim.folder.path)
@@ -457,11 +457,11 @@ class Devnet(Renderable, FaultControls, RosterControls):
         }
         serve_requests(self.folder, handlers)
 
-    def deploy(self, app: CompiledApp | None = None) -> Deployed:
+    def deploy(self, app: CompiledApp | None = None) -> DeployReport:
         """Deploy zkBTC on a network that was started with `deploy=False`. Raises `InvalidInput`."""
         return self._portal.call(self._deploy_zkbtc, app or zkbtc(self.folder, self.file.bundles))
 
-    async def _deploy_zkbtc(self, app: CompiledApp) -> Deployed:
+    async def _deploy_zkbtc(self, app: CompiledApp) -> DeployReport:
         sockets = clusters.open_socket_transport(self.file.operators)
         roster_view = RosterShown.from_fields((await sockets.ask(0, Frame(ROSTER_VIEW))).unwrap())
         if roster_view.state is None:
@@ -526,7 +526,7 @@ class Devnet(Renderable, FaultControls, RosterControls):
     def _reclaim_folder(self) -> None:
         """Own the folder again after a failed revert, so that it still ends with this program."""
         path = self.folder.path
-        self._claim = claim = Claim.take(path, keep=True)
+        self._claim = claim = FolderClaim.take(path, keep=True)
         self._portal = Portal()
         self._nodes = []
         backend = backends.attach_backend(path)

@@ -39,7 +39,7 @@ from grail_host.serving.server import HostServer, build_server_config
 from grail_host.storage.app_store import AppStore
 from grail_host.storage.enclave_calls import EnclaveCallServer
 from grail_host.storage.file_store import FileStore
-from grail_host.storage.journal import FolderJournal, Journal
+from grail_host.storage.journal import CommitJournal, FolderJournal
 from grail_host.storage.standby import exit_when_lease_lost, wait_until_active
 from grail_host.storage.store_journal import StoreJournal
 from grail_host.storage.zone_lease import ZoneLease
@@ -117,9 +117,9 @@ class HostProcess:
         self._metrics = None
         if settings.metrics is not None:
             # imported here, because it takes 1.3 MB in each of a devnet's sixteen hosts
-            from grail_host.serving.metrics import Metrics
+            from grail_host.serving.metrics import HostMetrics
 
-            self._metrics = Metrics(self.host.service, self.node, lambda: self._is_working)
+            self._metrics = HostMetrics(self.host.service, self.node, lambda: self._is_working)
 
     def serve(
         self, endpoints: Sequence[HostEndpoint] = (), loops: Sequence[BackgroundLoop] = ()
@@ -240,10 +240,10 @@ def _build_peer_hosts(settings: Settings) -> list[Host]:
     ]
 
 
-def _open_journal(settings: Settings) -> Journal:
+def _open_journal(settings: Settings) -> CommitJournal:
     if settings.zone:
         return StoreJournal(settings.store)
-    return FolderJournal(Path(settings.journal)) if settings.journal else Journal()
+    return FolderJournal(Path(settings.journal)) if settings.journal else CommitJournal()
 
 
 def _read_kms_keys(settings: Settings, path: Path | None) -> list[KeySettings]:

@@ -20,7 +20,7 @@ from grail_devnet.backend.systems import require_linux
 if TYPE_CHECKING:
     from grail.protocol.founding.card import Card
     from grail_operator.folder import OperatorFolder
-    from grail_operator.status import OperatorStatus
+    from grail_operator.status import OperatorStageView
 
 
 HELP_SECTIONS = {
@@ -404,7 +404,7 @@ def agree(
     print_result(_wait_for_next_status(folder), as_json=as_json)
 
 
-def _wait_for_next_status(folder: OperatorFolder) -> OperatorStatus:
+def _wait_for_next_status(folder: OperatorFolder) -> OperatorStageView:
     """Return the status once the host has taken its step. Raises `InvalidInput` if it is stuck."""
     from grail_operator.status import fetch_operator_status
 

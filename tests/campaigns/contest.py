@@ -31,7 +31,7 @@ from grail.protocol.requests.key_frames import commit_frame
 from grail.protocol.rounds.certificates import Decision
 from grail.protocol.rounds.messages import Blocker, Decisions, Open, Promises, Refusal, Votes
 from grail.quorum import coordinator
-from grail.quorum.asking import Limits, Operators
+from grail.quorum.asking import Operators, QuorumLimits
 from grail.quorum.coordinator import Coordinator
 from grail.quorum.group_signing import GroupSigned, Overtaken
 from grail.wire import U32
@@ -52,8 +52,8 @@ class Pauses:
 
     hold: float = round_backoff.BASE_DELAY
     hold_cap: float = round_backoff.MAX_DELAY
-    pause: float = Limits().base
-    pause_cap: float = Limits().cap
+    pause: float = QuorumLimits().base
+    pause_cap: float = QuorumLimits().cap
 
     def __str__(self) -> str:
         return f"{self.hold:g} to {self.hold_cap:g}, {self.pause:g} to {self.pause_cap:g}"
@@ -145,7 +145,7 @@ def contest(rivals: int, pauses: Pauses, seed: int) -> tuple[float, float]:
     """Seconds until one of so many is signed, and until everybody knows what became of his."""
     chance = Random(seed)
     hosts, ends = Hosts(chance), list[tuple[float, bool]]()
-    limits = replace(Limits(), base=pauses.pause, cap=pauses.pause_cap)
+    limits = replace(QuorumLimits(), base=pauses.pause, cap=pauses.pause_cap)
 
     async def user(number: int) -> None:
         await anyio.sleep(2 * HOP * chance.random())

@@ -31,7 +31,7 @@ from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
 from grail.protocol.requests import frames
 from grail.protocol.requests.frames import Frame, Reply
-from grail.quorum.asking import Limits
+from grail.quorum.asking import QuorumLimits
 from grail.quorum.transport import HttpTransport
 from grail.storage import network_file
 from grail.types import Txid
@@ -139,7 +139,7 @@ class Watched(Session):
     def __init__(self, *parts: Any, **more: Any) -> None:
         super().__init__(*parts, **more)
         self.connect, Transport.quorum = Transport, self.configuration.quorum
-        self.limits = Limits(answer=ANSWER_SECONDS)
+        self.limits = QuorumLimits(answer=ANSWER_SECONDS)
         self.outbox.pending = Folder(self.store)
 
     async def refresh(self) -> Context:

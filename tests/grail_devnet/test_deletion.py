@@ -13,7 +13,7 @@ from grail.payments.hints import WAIT_FOR_BLOCK_HINT
 from grail.payments.joined_network import adapt_hint_to_network
 from grail.storage.network_file import ENDED, NetworkFile, find, get_network_folder, start_time
 from grail_devnet.cli.deletion import choose_devnet_to_delete
-from grail_devnet.network.state import Claim, StateFolder
+from grail_devnet.network.state import FolderClaim, StateFolder
 
 
 @pytest.fixture
@@ -22,7 +22,7 @@ def make_devnet(monkeypatch):
 
     def make(name, state, path=None):
         path = path or get_network_folder(name)
-        claim = Claim.take(path, daemon=state == "daemon", keep=True)
+        claim = FolderClaim.take(path, daemon=state == "daemon", keep=True)
         claims.append(claim)
         manager = ENDED if state in ("stopped", "dead") else (os.getpid(), start_time(os.getpid()))
         file = NetworkFile(name, path, "regtest", "", path / "c", path / "c", (), manager, "t")
@@ -84,7 +84,7 @@ def test_a_person_is_asked_and_only_a_name_deletes(make_devnet, monkeypatch):
         ("stopped", lambda path: StateFolder(path).check_not_stopped()),
         ("stopped", lambda path: find(path.name)),
         ("stopped by a live program", lambda _: find()),
-        ("daemon", Claim.take),
+        ("daemon", FolderClaim.take),
     ],
 )
 def test_each_command_of_a_hint_names_its_devnet(make_devnet, name, state, fail):

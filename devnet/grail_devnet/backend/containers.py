@@ -43,7 +43,7 @@ from grail_devnet.backend.container_engine import (
     engine_errors,
     find_container_process,
 )
-from grail_devnet.backend.fork_server import NSM, Child, Hosted
+from grail_devnet.backend.fork_server import NSM, AdoptedProcess, Hosted
 from grail_devnet.backend.processes import (
     CONTAINERS_FILE,
     KILL_SECONDS,
@@ -116,7 +116,7 @@ def _call_ignoring_missing(call: Any) -> Any:
             raise
 
 
-class Container(Child):
+class Container(AdoptedProcess):
     """A container, represented by its first process.
 
     `stdin_socket` is the connection that holds the container's standard input open.

@@ -46,7 +46,7 @@ START_SECONDS = 60.0
 _MAX_MESSAGE_BYTES = 65_536
 
 
-class Child(ABC):
+class AdoptedProcess(ABC):
     """A process that another program started. It can be used like a `subprocess.Popen`."""
 
     pid: int
@@ -68,7 +68,7 @@ class Child(ABC):
         return code
 
 
-type ChildProcess = Child | subprocess.Popen[bytes]
+type ChildProcess = AdoptedProcess | subprocess.Popen[bytes]
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,7 +143,7 @@ class ForkServer:
             self._channel.close()
 
 
-class ForkedHost(Child):
+class ForkedHost(AdoptedProcess):
     """A child of the fork server."""
 
     def __init__(self, server: ForkServer, pid: int) -> None:

@@ -19,7 +19,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 
-from grail_devnet.backend.fork_server import START_SECONDS, Child, open_log
+from grail_devnet.backend.fork_server import START_SECONDS, AdoptedProcess, open_log
 from grail_devnet.backend.kernel_calls import kill_on_pipe_close
 from grail_devnet.backend.sandbox import Confined
 from grail_enclave.forking import CONFINED
@@ -72,7 +72,7 @@ def argv(commands: Sequence[Confined], channels: Sequence[int]) -> list[str]:
     return [parent.bwrap, *flags, "--", *parent.command, *map(str, channels)]
 
 
-class ForkedEnclave(Child):
+class ForkedEnclave(AdoptedProcess):
     """A forked enclave. `channel` is the devnet's end of its socket."""
 
     def __init__(self, channel: socket.socket, pid: int) -> None:

@@ -28,7 +28,7 @@ CHUNK_BYTES = 1 << 20
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
+class ImageFile:
     """A file of an image. `path` is relative to the image's folder."""
 
     path: str
@@ -37,7 +37,7 @@ class Entry:
 
 
 @dataclass(frozen=True, slots=True)
-class Seen:
+class FileMetadata:
     """A file's metadata. Every change of the file also changes some of these values."""
 
     path: str
@@ -53,8 +53,8 @@ class Image:
     """A measured image. `seen` is the metadata that the files had when they were measured."""
 
     folder: Path
-    entries: tuple[Entry, ...]
-    seen: tuple[Seen, ...]
+    entries: tuple[ImageFile, ...]
+    seen: tuple[FileMetadata, ...]
 
     @cached_property
     def pcrs(self) -> Mapping[int, bytes]:
@@ -98,7 +98,7 @@ class Image:
             )
 
 
-def manifest(entries: Iterable[Entry]) -> bytes:
+def manifest(entries: Iterable[ImageFile]) -> bytes:
     """Return the canonical bytes of an array of [path, mode, SHA-384].
 
     The array is sorted by the bytes of the paths.
@@ -116,7 +116,7 @@ def measure_image(folder: Path) -> Image:
     with ThreadPoolExecutor(2) as pool:
         hashes = pool.map(lambda file_stat: _hash_file(folder / file_stat.path), file_stats)
         entries = tuple(
-            Entry(file_stat.path, stat.S_IMODE(file_stat.mode), sha384)
+            ImageFile(file_stat.path, stat.S_IMODE(file_stat.mode), sha384)
             for file_stat, sha384 in zip(file_stats, hashes, strict=True)
         )
     image = Image(folder, entries, file_stats)
@@ -135,7 +135,7 @@ def measured_before(folder: Path) -> Image:
     return image
 
 
-def look(folder: Path) -> tuple[Seen, ...]:
+def look(folder: Path) -> tuple[FileMetadata, ...]:
     """Return the metadata of all files in a folder, sorted by path.
 
     Raises `InvalidInput` if the folder contains links, devices, or files of other users.
@@ -150,7 +150,7 @@ def look(folder: Path) -> tuple[Seen, ...]:
                 raise InvalidInput(f"image: {relative_path} belongs to another user")
             if stat.S_ISREG(info.st_mode):
                 file_stats.append(
-                    Seen(
+                    FileMetadata(
                         relative_path,
                         info.st_ino,
                         info.st_size,

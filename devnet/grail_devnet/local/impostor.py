@@ -8,13 +8,13 @@ from grail.crypto.schnorr import KeyPair
 from grail.errors import InvalidInput
 from grail.protocol.requests.configuration import Configuration
 from grail_devnet.local.attestation import Attestation, measure_sources, read_enclave_sources
-from grail_devnet.local.operators import EnclaveHere, EnclavesHere, Operator
+from grail_devnet.local.operators import EnclaveHere, EnclavesHere, LocalOperator
 from grail_devnet.network.impostor_link import ADDED_LINE, CHANGED, TurnedAway, dial_as_impostor
 from grail_enclave.enclave import Enclave
 
 
 async def run_impostor(
-    attestation: Attestation, configuration: Configuration, operator: Operator, changed: str
+    attestation: Attestation, configuration: Configuration, operator: LocalOperator, changed: str
 ) -> TurnedAway:
     """Measure the code with a comment added to the file `changed`, and let it dial an operator."""
     sources = read_enclave_sources()

@@ -11,12 +11,14 @@ from grail.protocol.requests.configuration import Configuration
 from grail.protocol.requests.frames import ROSTER_VIEW, Frame
 from grail.protocol.roster.shown import RosterShown
 from grail_devnet.bootstrap.genesis import AGREE_SECONDS, all_alive
-from grail_devnet.local.operators import Operator
+from grail_devnet.local.operators import LocalOperator
 
 POLL_SECONDS = 0.02
 
 
-async def wait_until_ready(operators: Iterable[Operator], configuration: Configuration) -> None:
+async def wait_until_ready(
+    operators: Iterable[LocalOperator], configuration: Configuration
+) -> None:
     """Return when all running operators are in sync. Raises `Unavailable` after a timeout."""
     deadline = time.monotonic() + AGREE_SECONDS
     while (lagging := await _find_lagging_operator(operators, configuration)) is not None:
@@ -29,8 +31,8 @@ async def wait_until_ready(operators: Iterable[Operator], configuration: Configu
 
 
 async def _find_lagging_operator(
-    operators: Iterable[Operator], configuration: Configuration
-) -> Operator | None:
+    operators: Iterable[LocalOperator], configuration: Configuration
+) -> LocalOperator | None:
     running = [operator for operator in operators if operator.is_running]
     needed_heartbeats = min(configuration.quorum, len(running))
     for operator in running:

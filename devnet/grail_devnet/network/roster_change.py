@@ -58,7 +58,7 @@ from grail_devnet.network.host_settings import tell_hosts
 from grail_devnet.network.launcher import NAME as NSM
 from grail_devnet.network.launcher import Launcher
 from grail_devnet.network.roster_text import rebuild_roster_text
-from grail_devnet.network.startup import READY_SECONDS, NetworkStarter, Plan, Progress
+from grail_devnet.network.startup import READY_SECONDS, NetworkPlan, NetworkStarter, Progress
 from grail_devnet.network.state import StateFolder
 from grail_host.founding import handover, next_roster
 from grail_host.founding.progress import call_enclave
@@ -277,7 +277,7 @@ class RosterChange:
         ]
         replicas = max(len(operator.zones) for operator in operators)
         zones = len(clusters.zones_in(operators))
-        plan = Plan(first_index + count, replicas=replicas, zones=zones)
+        plan = NetworkPlan(first_index + count, replicas=replicas, zones=zones)
         startup = NetworkStarter(plan, self.folder, self.backend, self.progress)
         startup.token = self.file.token
         indices = range(first_index, first_index + count)

@@ -35,7 +35,7 @@ from grail.storage.private_files import (
 )
 from grail.storage.store import SHARED_LINK, DiskStore
 from grail_devnet.image.launch import remove_folder
-from grail_devnet.network.state import FUNDED_DIR, Claim, StateFolder
+from grail_devnet.network.state import FUNDED_DIR, FolderClaim, StateFolder
 
 MANIFEST: Final = "manifest.json"
 """The file of a state that has a fingerprint of each other file. Not every state has one: earlier
@@ -133,7 +133,7 @@ def restore_and_start(
             start()
         except BaseException:
             if network.exists():
-                Claim.take(network).release()
+                FolderClaim.take(network).release()
             shutil.move(backup, network)
             raise
     if (source / MANIFEST).exists():
@@ -185,7 +185,7 @@ def set_aside(network: Path) -> str:
     if folder.find_manager() is not None or not has_users:
         return ""
     folder.check_known()
-    claim = Claim.take(network, keep=True)
+    claim = FolderClaim.take(network, keep=True)
     try:
         state_path = _move_to_saved_states(network)
     finally:

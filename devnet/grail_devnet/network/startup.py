@@ -53,7 +53,7 @@ Progress = Callable[[str], None]
 
 
 @dataclass(frozen=True, slots=True)
-class Plan:
+class NetworkPlan:
     """The size and the options of a network that will be started.
 
     - `deploy`: whether to deploy zkBTC. Without the deploy, the network has only a roster.
@@ -114,7 +114,7 @@ class Plan:
 class NetworkStarter:
     """Starts a network, and writes its file when its operators are ready."""
 
-    plan: Plan
+    plan: NetworkPlan
     folder: StateFolder
     backend: ProcessBackend
     progress: Progress

@@ -6,11 +6,11 @@ from grail.calls.sync_calls import Portal
 from grail.node.node import Node
 from grail_devnet.backend.processes import ProcessBackend
 from grail_devnet.network.node_restart import stop_cleanly
-from grail_devnet.network.state import Claim
+from grail_devnet.network.state import FolderClaim
 
 
 def shut_down_network(
-    claim: Claim, backend: ProcessBackend, portal: Portal, nodes: list[Node]
+    claim: FolderClaim, backend: ProcessBackend, portal: Portal, nodes: list[Node]
 ) -> None:
     """End a network of this process."""
     # After an interrupted start, even a node that exits normally may still need its reindex.

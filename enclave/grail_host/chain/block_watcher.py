@@ -9,7 +9,7 @@ from __future__ import annotations
 from grail.errors import Unavailable
 from grail.protocol.requests.frames import Status
 from grail.types import BlockHash
-from grail_host.chain.follower import POLL_SECONDS, Follower
+from grail_host.chain.follower import POLL_SECONDS, HeaderFollower
 from grail_host.runtime.enclave_client import STARTING_MESSAGE, EnclaveClient
 from grail_host.runtime.periodic import ChangeSignal, run_periodically
 
@@ -20,7 +20,9 @@ STARTING_SECONDS = 0.2
 class BlockWatcher:
     """Sends new headers to the enclave, and signals each change of the tip or of its status."""
 
-    def __init__(self, follower: Follower, enclave: EnclaveClient, changes: ChangeSignal) -> None:
+    def __init__(
+        self, follower: HeaderFollower, enclave: EnclaveClient, changes: ChangeSignal
+    ) -> None:
         self._follower = follower
         self._enclave = enclave
         self._changes = changes
@@ -33,8 +35,8 @@ class BlockWatcher:
     async def poll(self) -> float | None:
         """Look for a change. Returns a shorter pause while the enclave starts.
 
-        Raises the errors of `Follower.sync`. An error counts as a change, so that the other loops
-        poll by themselves while this one knows nothing.
+        Raises the errors of `HeaderFollower.sync`. An error counts as a change, so that the other
+        loops poll by themselves while this one knows nothing.
         """
         previous = self._last_seen
         self._last_seen = None

@@ -26,7 +26,7 @@ from grail.types import Txid
 from grail_host.chain.rebroadcaster import Rebroadcaster
 from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.peers import Peers
-from grail_host.storage.journal import Journal
+from grail_host.storage.journal import CommitJournal
 
 MAX_ATTEMPTS = 5
 """Number of attempts to finish a transaction. After that, an input was probably spent elsewhere."""
@@ -49,7 +49,7 @@ class Finisher:
         *,
         grace_seconds: float,
         rebroadcaster: Rebroadcaster | None = None,
-        journal: Journal | None = None,
+        journal: CommitJournal | None = None,
     ) -> None:
         """`grace_seconds` is the time that a user has to publish the transaction."""
         self._node = node
@@ -58,7 +58,7 @@ class Finisher:
         self._peers = peers
         self._grace_seconds = grace_seconds
         self._keeper = rebroadcaster
-        self._journal = journal or Journal()
+        self._journal = journal or CommitJournal()
         self._pending: dict[Family, asyncio.Task[None]] = {}
         self._frames: dict[Family, Frame] = {}
 

@@ -41,7 +41,7 @@ def compute_frame_end_height(first: int, last: int) -> int:
     return min(first - first % MAX_HEADERS + MAX_HEADERS - 1, last)
 
 
-class Follower:
+class HeaderFollower:
     """Keeps the enclave's headers in sync with the node's chain."""
 
     def __init__(self, node: Node, enclave: EnclaveClient) -> None:

@@ -21,7 +21,7 @@ from grail.bitcoin.tx import Tx
 from grail.errors import Incorrect, InvalidInput, NodeError, Refused, RuleBroken
 from grail.node import cluster_limits, clusters
 from grail.node.cluster_limits import DEFAULT_UNCONFIRMED, MAX_CLUSTER_COUNT, MAX_CLUSTER_VSIZE
-from grail.node.node import NOT_FOUND, Coin, MempoolCluster, MempoolEntry, Node
+from grail.node.node import NOT_FOUND, MempoolCluster, MempoolEntry, Node, UnspentOutput
 from grail.protocol.charms.user_signatures import check_compressed
 from grail.protocol.requests.configuration import Configuration
 from grail.protocol.requests.evidence import SigningRequest
@@ -114,7 +114,7 @@ class Prechecks:
         """Raise `Refused` if another transaction spends an input. Returns the confirmed parents."""
         tx = candidate.tx
         confirmed_parents = set[Txid]()
-        coins: list[Coin | None] = []
+        coins: list[UnspentOutput | None] = []
         unknown: list[OutPoint] = []
         locks_a_coin = False
         for index, txin in enumerate(tx.inputs):

@@ -22,7 +22,7 @@ from grail.protocol.rounds.certificates import family_of
 from grail.protocol.rounds.messages import Family
 from grail.types import OutPoint, Txid
 from grail_host.runtime.periodic import run_periodically
-from grail_host.storage.journal import Journal
+from grail_host.storage.journal import CommitJournal
 
 POLL_SECONDS = 2.0
 """Seconds between two calls of `rebroadcast_lost_txs`, plus a random part."""
@@ -67,7 +67,7 @@ class Rebroadcaster:
 
     node: Node
     network: Network
-    journal: Journal = field(default_factory=Journal)
+    journal: CommitJournal = field(default_factory=CommitJournal)
     _watched: OrderedDict[Family, _WatchedTx] = field(init=False, default_factory=OrderedDict)
 
     def watch_tx(self, family: Family, outpoint: OutPoint) -> None:

@@ -25,7 +25,7 @@ from grail.protocol.requests.configuration import Configuration
 from grail.protocol.requests.evidence import KnownChain, assemble_record, missing
 from grail.protocol.requests.frames import RECORD, EpochSeat, Frame, Status
 from grail.types import BlockHash, OutPoint, XOnlyKey
-from grail_host.chain.follower import Follower
+from grail_host.chain.follower import HeaderFollower
 from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.periodic import ChangeSignal, run_periodically
 
@@ -56,7 +56,7 @@ class RosterSpellWatcher:
         self,
         node: Node,
         enclave: EnclaveClient,
-        follower: Follower,
+        follower: HeaderFollower,
         configuration: Configuration,
         bundles: Sequence[bytes] = (),
     ) -> None:

@@ -84,7 +84,7 @@ class PublicAccess:
         return name == self.name or parse_address(name) is not None
 
 
-class AccessMiddleware:
+class HostAccessMiddleware:
     """ASGI middleware that checks the Host header, then the Origin header, then the token."""
 
     def __init__(

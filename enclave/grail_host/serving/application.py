@@ -1,4 +1,4 @@
-"""The ASGI application: the API's endpoints, behind the checks of `AccessMiddleware`."""
+"""The ASGI application: the API's endpoints, behind the checks of `HostAccessMiddleware`."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
-from grail_host.serving.access_checks import AccessMiddleware, Callers, PublicAccess
+from grail_host.serving.access_checks import Callers, HostAccessMiddleware, PublicAccess
 from grail_host.serving.api import HostEndpoint
 from grail_host.serving.error_responses import make_problem_response
 from grail_host.serving.openapi import build_openapi_document
@@ -55,7 +55,7 @@ def create_asgi_app(
     }
     open_paths = {endpoint.path for endpoint in all_endpoints} - private_paths
     access_checks = Middleware(
-        AccessMiddleware,
+        HostAccessMiddleware,
         port=port,
         token=token,
         tokens=tokens,

@@ -52,7 +52,7 @@ REJECTION_PREFIX: Final = b"\x82\x67refused"
 """The first bytes of an enclave's refusal, in CBOR. Other replies need not be parsed."""
 
 
-class Metrics:
+class HostMetrics:
     """Counts a host's requests, and asks its enclave and its node at each scrape."""
 
     def __init__(self, service: HostService, node: Node, is_working: Callable[[], bool]) -> None:

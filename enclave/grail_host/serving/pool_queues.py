@@ -90,7 +90,7 @@ class TurnAnswer(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 @dataclass
-class _QueuePlace:
+class _QueueEntry:
     ticket: str
     last_seen_at: float
     turn_started_at: float | None = None
@@ -111,11 +111,11 @@ class _QueuePlace:
 
 @dataclass
 class _Queue:
-    lines: dict[str, list[_QueuePlace]] = field(default_factory=dict)
+    lines: dict[str, list[_QueueEntry]] = field(default_factory=dict)
     """The places of each requester. The first requester's first place has the turn."""
-    parked_at_front: dict[str, tuple[str, _QueuePlace]] = field(default_factory=dict)
+    parked_at_front: dict[str, tuple[str, _QueueEntry]] = field(default_factory=dict)
     """The parked places that have reached the front, by ticket, each with its requester."""
-    called: list[tuple[str, _QueuePlace]] = field(default_factory=list)
+    called: list[tuple[str, _QueueEntry]] = field(default_factory=list)
     """Places that stood aside, and now want their turn. They come before the lines."""
     jumps: int = 0
     """The number of turns in a row that went to called places."""
@@ -126,19 +126,19 @@ class _Queue:
     last_txid: str = ""
 
     @property
-    def head(self) -> _QueuePlace | None:
+    def head(self) -> _QueueEntry | None:
         return next((line[0] for line in self.lines.values()), None)
 
     @property
-    def places(self) -> list[tuple[str, _QueuePlace]]:
+    def places(self) -> list[tuple[str, _QueueEntry]]:
         """All places, each with its requester."""
         in_line = [(name, place) for name, line in self.lines.items() for place in line]
         return [*in_line, *self.called, *self.parked_at_front.values()]
 
-    def find_place(self, ticket: str) -> _QueuePlace | None:
+    def find_place(self, ticket: str) -> _QueueEntry | None:
         return next((place for _, place in self.places if place.ticket == ticket), None)
 
-    def count_turns_ahead(self, target: _QueuePlace) -> int:
+    def count_turns_ahead(self, target: _QueueEntry) -> int:
         """The number of turns before this place. It is also 0 if the place no longer exists."""
         called = [place for _, place in self.called]
         if target in called:
@@ -157,12 +157,12 @@ class _Queue:
                 count += min(len(line), rounds + earlier)
         return count
 
-    def unpark(self, place: _QueuePlace) -> None:
+    def unpark(self, place: _QueueEntry) -> None:
         place.parked = False
         if place.ticket in self.parked_at_front:
             self.called.append(self.parked_at_front.pop(place.ticket))
 
-    def retain_places(self, predicate: Callable[[_QueuePlace], bool]) -> None:
+    def retain_places(self, predicate: Callable[[_QueueEntry], bool]) -> None:
         """Remove places that fail `predicate`, and set aside parked places at the front."""
         self.parked_at_front = {
             ticket: entry for ticket, entry in self.parked_at_front.items() if predicate(entry[1])
@@ -201,7 +201,7 @@ class _Queue:
             self.lines = {owner: line, **self.lines}
         self.serving = next(iter(self.lines), None)
 
-    def _filter_lines(self, predicate: Callable[[_QueuePlace], bool]) -> None:
+    def _filter_lines(self, predicate: Callable[[_QueueEntry], bool]) -> None:
         """Remove places from the lines. If the first is among them, its requester goes last."""
         old_head = self.head
         owner = next(iter(self.lines), "")
@@ -231,7 +231,7 @@ class TurnQueues:
             if request.stays:
                 return TurnAnswer("", 0, queue.last_txid)
             self._check_capacity(queue, requester)
-            place = _QueuePlace(secrets.token_hex(8), self._clock(), parked=request.parked)
+            place = _QueueEntry(secrets.token_hex(8), self._clock(), parked=request.parked)
             place.waits_from = next(queue.ticks)
             queue.lines.setdefault(requester, []).append(place)
         if not request.parked:

@@ -22,7 +22,7 @@ from grail.storage.private_files import ensure_private_folder, write_private
 log = logging.getLogger("grail_host")
 
 
-class Journal:
+class CommitJournal:
     """Stores `commit` frames by family, in memory only."""
 
     def __init__(self, frames: Mapping[Family, Frame] | None = None) -> None:
@@ -48,7 +48,7 @@ class Journal:
         """A hook for subclasses, which finish their writes and close their database."""
 
 
-class FolderJournal(Journal):
+class FolderJournal(CommitJournal):
     """Stores `commit` frames by family, each in a file of a private folder.
 
     A frame that cannot be written stays in memory until a later attempt. The constructor raises

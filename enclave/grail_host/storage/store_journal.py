@@ -16,13 +16,13 @@ from functools import partial
 from grail.errors import Unavailable
 from grail.protocol.requests.frames import Frame
 from grail.protocol.rounds.messages import Family
-from grail_host.storage.journal import Journal, parse_commit_frame
+from grail_host.storage.journal import CommitJournal, parse_commit_frame
 from grail_host.storage.record_store import RecordStore, open_store
 
 log = logging.getLogger("grail_host")
 
 
-class StoreJournal(Journal):
+class StoreJournal(CommitJournal):
     """Writes frames to the database in a background thread. Unwritten frames stay in memory."""
 
     def __init__(self, store_location: str) -> None:

@@ -73,7 +73,7 @@ class ObservedCall(NamedTuple):
         return self.after.main_utxo.holds[place] - self.before.main_utxo.holds[place]
 
 
-class _Column(NamedTuple):
+class _ExpressionColumn(NamedTuple):
     """An expression's value after some deployments, and its change in each call, by action."""
 
     initial: Sequence[int]
@@ -104,7 +104,7 @@ class Books:
         self._chain = chain
         self._tokens = tokens
         self._calls = calls
-        self._columns: dict[str, _Column] = {}
+        self._columns: dict[str, _ExpressionColumn] = {}
         holdings = {f"self.holds({token})": place for place, token in tokens.items()}
         ends = (s for group in calls.values() for c in group for s in (c.before, c.after))
         steps = {state: _view_state(chain, state) for state in {*deployed, *ends}}
@@ -176,7 +176,9 @@ class Books:
                 for action, calls in self._calls.items()
             }
             totals = {action: sum(numbers) for action, numbers in changes.items()}
-            self._columns[code] = _Column([values[state] for state in deployed], changes, totals)
+            self._columns[code] = _ExpressionColumn(
+                [values[state] for state in deployed], changes, totals
+            )
 
     def _list_writers(self, code: str) -> list[str]:
         """Return the actions that change an expression."""

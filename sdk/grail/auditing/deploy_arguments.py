@@ -25,7 +25,7 @@ from grail.errors import InvalidInput
 from grail.user_input.amount_text import AmountText
 
 
-class DeployArguments:
+class FixedDeployArguments:
     """Values for some fields and parameters of `start`. The audit chooses the others."""
 
     def __init__(self, chain: AuditChain, values: Mapping[str, object]) -> None:

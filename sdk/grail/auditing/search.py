@@ -15,7 +15,7 @@ from random import Random
 from typing import Any
 
 from grail.auditing.boundaries import find_rejection, move_to_boundary, replace_argument
-from grail.auditing.deploy_arguments import DeployArguments
+from grail.auditing.deploy_arguments import FixedDeployArguments
 from grail.auditing.earlier_arguments import (
     find_similar_actions,
     make_reverse_trade,
@@ -109,7 +109,7 @@ class Search:
         self.chain.examples = convert_examples(self.chain, examples)
         self._accepted_examples: set[int] = set()
         self._example_rejections: dict[int, Counter[str]] = defaultdict(Counter)
-        self.deploy = DeployArguments(self.chain, {} if deploy is None else deploy)
+        self.deploy = FixedDeployArguments(self.chain, {} if deploy is None else deploy)
         self.checker = InvariantChecker(self.chain, self.deploy.paths)
         self._checks_locks = all(invariant.name != NO_LOCK for invariant in self.checker.invariants)
         self._unbroken = self.checker.invariants

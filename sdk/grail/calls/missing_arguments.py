@@ -20,7 +20,7 @@ MAX_PLACEMENTS = 1_000
 """Maximum number of ways to place a call's values. An app's action may have many parameters."""
 
 
-class ValueKind(Flag):
+class ArgumentKind(Flag):
     """The kinds of values that this module tells apart."""
 
     NUMBER = auto()
@@ -37,45 +37,47 @@ class ValueKind(Flag):
 
 
 _KINDS_BY_CLASS = {
-    "bool": ValueKind.BOOLEAN,
-    "NoneType": ValueKind.ANY,
-    "Aio": ValueKind.ANY,
-    "dict": ValueKind.DICT,
-    "App": ValueKind.TOKEN,
-    **dict.fromkeys(("Wallet", "AsyncWallet"), ValueKind.WALLET),
-    **dict.fromkeys(("Contract", "DeployedApp", "AsyncDeployedApp", "SimulatedApp"), ValueKind.APP),
+    "bool": ArgumentKind.BOOLEAN,
+    "NoneType": ArgumentKind.ANY,
+    "Aio": ArgumentKind.ANY,
+    "dict": ArgumentKind.DICT,
+    "App": ArgumentKind.TOKEN,
+    **dict.fromkeys(("Wallet", "AsyncWallet"), ArgumentKind.WALLET),
+    **dict.fromkeys(
+        ("Contract", "DeployedApp", "AsyncDeployedApp", "SimulatedApp"), ArgumentKind.APP
+    ),
 }
 """By name, because these classes belong to later layers."""
 
 _KINDS_BY_PARAMETER = {
-    **dict.fromkeys(("sats", "units", "amount", "a", "b"), ValueKind.NUMBER),
-    **dict.fromkeys(("shares", "supply", "rate", "number"), ValueKind.NUMBER),
-    **dict.fromkeys(("token", "give", "take", "asset_a", "asset_b"), ValueKind.ANY_TOKEN),
-    **dict.fromkeys(("pool", "which"), ValueKind.NAME | ValueKind.APP | ValueKind.OTHER),
-    **dict.fromkeys(("placed", "action"), ValueKind.OTHER),
-    "holding": ValueKind.DICT | ValueKind.OTHER,
-    "to": ValueKind.PAYEE,
-    "wallet": ValueKind.WALLET,
-    "app": ValueKind.APP,
+    **dict.fromkeys(("sats", "units", "amount", "a", "b"), ArgumentKind.NUMBER),
+    **dict.fromkeys(("shares", "supply", "rate", "number"), ArgumentKind.NUMBER),
+    **dict.fromkeys(("token", "give", "take", "asset_a", "asset_b"), ArgumentKind.ANY_TOKEN),
+    **dict.fromkeys(("pool", "which"), ArgumentKind.NAME | ArgumentKind.APP | ArgumentKind.OTHER),
+    **dict.fromkeys(("placed", "action"), ArgumentKind.OTHER),
+    "holding": ArgumentKind.DICT | ArgumentKind.OTHER,
+    "to": ArgumentKind.PAYEE,
+    "wallet": ArgumentKind.WALLET,
+    "app": ArgumentKind.APP,
 }
 
 
-def _classify_value(value: object, unknown: ValueKind) -> ValueKind:
+def _classify_value(value: object, unknown: ArgumentKind) -> ArgumentKind:
     if isinstance(value, str):
         if "bitcoin:" in value.lower():  # a link may stand for the amount and the payee
-            return ValueKind.ANY
+            return ArgumentKind.ANY
         if not value[:1].isalpha() and " " in value:  # such as "1.5 USD"
-            return ValueKind.NUMBER
+            return ArgumentKind.NUMBER
         may_be_amount = not value[:1].isalpha() or value.lower() in ("max", "all")
-        return ValueKind.NAME | ValueKind.NUMBER if may_be_amount else ValueKind.NAME
+        return ArgumentKind.NAME | ArgumentKind.NUMBER if may_be_amount else ArgumentKind.NAME
     for base in type(value).__mro__:
         if base.__name__ in _KINDS_BY_CLASS:
             return _KINDS_BY_CLASS[base.__name__]
-    return ValueKind.NUMBER if isinstance(value, Number) else unknown
+    return ArgumentKind.NUMBER if isinstance(value, Number) else unknown
 
 
 def describe_skipped(
-    parameters: Mapping[str, ValueKind], values: Sequence[object], *, is_short: bool = True
+    parameters: Mapping[str, ArgumentKind], values: Sequence[object], *, is_short: bool = True
 ) -> str:
     """Name the parameters that positional values have skipped, or return "" if none is known.
 
@@ -83,7 +85,7 @@ def describe_skipped(
     Any other value, such as an order or a route, may be just what its parameter takes.
     """
     names = list(parameters)
-    unknown = ValueKind.OTHER if is_short else ValueKind.ANY
+    unknown = ArgumentKind.OTHER if is_short else ArgumentKind.ANY
     kinds = [_classify_value(value, unknown) for value in values]
     choices = list[list[str]]()
     for placement in islice(combinations(names, len(kinds)), MAX_PLACEMENTS):
@@ -108,7 +110,9 @@ def add_missing_hint(
     if method.__name__ == "transfer":
         names[0] = "token"  # its parameter is named `app`
     kinds = {
-        name: _KINDS_BY_PARAMETER.get(name, ValueKind.ANY) for name in names if name not in keywords
+        name: _KINDS_BY_PARAMETER.get(name, ArgumentKind.ANY)
+        for name in names
+        if name not in keywords
     }
     is_short = any(
         each.kind < each.VAR_POSITIONAL and each.default is each.empty and each.name not in keywords

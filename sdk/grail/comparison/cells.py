@@ -16,7 +16,7 @@ from unicodedata import normalize
 
 from grail import browser
 from grail.user_input.number_formats import DECIMAL_MARKS, read_typed_number, split_number
-from grail.user_input.tables.table import SAMPLE_ROWS, Table, is_missing_cell
+from grail.user_input.tables.table import SAMPLE_ROWS, InputTable, is_missing_cell
 
 _MISSING_MARKERS = {"", "-", "--", ".", "null", "none", "nan", "na", "n/a", "#n/a"}
 _MISSING_MARKERS |= {"nil", "<nil>", "\\n"}
@@ -41,7 +41,7 @@ def is_missing(cell: object) -> bool:
     )
 
 
-def sample_column(table: Table, index: int) -> list[Any]:
+def sample_column(table: InputTable, index: int) -> list[Any]:
     """Return some cells from all over a column, in their order, without gaps."""
     cells = table.read_column(index, slice(None, None, len(table.rows) // SAMPLE_ROWS + 1))
     return [cell for cell in cells if not is_missing(cell)]

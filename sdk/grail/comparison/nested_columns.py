@@ -8,10 +8,10 @@ from typing import Any
 
 from grail.comparison.price_order import is_ordering_name
 from grail.user_input.tables.objects import MAX_DEPTH
-from grail.user_input.tables.table import ABSENT, MAX_COLUMNS, Table
+from grail.user_input.tables.table import ABSENT, MAX_COLUMNS, InputTable
 
 
-def add_nested_columns(table: Table, chosen: Collection[object]) -> Table:
+def add_nested_columns(table: InputTable, chosen: Collection[object]) -> InputTable:
     """Append the nested values that order the rows, and those whose names a user has `chosen`.
 
     Other nested values, such as a token's decimals, would only make the price column uncertain.

@@ -11,7 +11,7 @@ from grail.comparison import cells
 from grail.comparison.price_table import describe_column
 from grail.errors import InvalidInput
 from grail.user_input.short_repr import format_input
-from grail.user_input.tables.table import Table, split_words
+from grail.user_input.tables.table import InputTable, split_words
 
 MAX_TICK = 887_272
 """Uniswap v3's largest tick."""
@@ -27,7 +27,7 @@ _POOL_WORDS = {"liquidity", "sqrt", "root"}
 
 
 def convert_pool_column(
-    table: Table, index: int, decimal_mark: str | None
+    table: InputTable, index: int, decimal_mark: str | None
 ) -> tuple[list[Any], str]:
     """Convert a column of ticks or roots to prices. Return the cells, and a warning or "".
 
@@ -63,7 +63,7 @@ def convert_pool_column(
     )
 
 
-def _has_ticks(table: Table, index: int, numbers: Sequence[float]) -> bool:
+def _has_ticks(table: InputTable, index: int, numbers: Sequence[float]) -> bool:
     """Whether a column has a pool's ticks, and not a market's quotes. Raises if that is unclear."""
     name = table.names[index]
     if not _is_tick_name(name):
@@ -113,7 +113,7 @@ def _is_tick(number: float) -> bool:
     return abs(number) <= MAX_TICK and not number % 1
 
 
-def _has_pool_columns(table: Table) -> bool:
+def _has_pool_columns(table: InputTable) -> bool:
     return any(
         _POOL_WORDS.intersection(split_words(name)) or re.search(r"(?i)(amount|token)_?[01]", name)
         for name in table.names

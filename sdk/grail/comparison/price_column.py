@@ -9,7 +9,7 @@ from grail.comparison.price_order import is_ordering_column
 from grail.comparison.price_table import PRICE_NAMES, find_price_keyword
 from grail.errors import InvalidInput
 from grail.user_input.short_repr import format_input
-from grail.user_input.tables.table import Table, split_words
+from grail.user_input.tables.table import InputTable, split_words
 
 _PRICE_QUALIFIERS = {"close", "closing", "price", "last", "adj", "adjusted"}
 _PRICE_QUALIFIERS |= {"in", "usd", "usdt", "eur"}
@@ -26,7 +26,7 @@ _NON_PRICE_WORDS |= {"transactions", "txn", "user", "address", "hashrate", "diff
 """Words in the names of numbers that are not a market's prices. A singular covers its plural."""
 
 
-def find_price_column(table: Table, selector: object) -> int:
+def find_price_column(table: InputTable, selector: object) -> int:
     """Return the chosen column, the one with a usual name such as Close, or the only numbers.
 
     Raises `InvalidInput`, which lists the candidates, if no column is certain.
@@ -63,7 +63,7 @@ def find_price_column(table: Table, selector: object) -> int:
     return numeric[0]
 
 
-def _match_price_columns(table: Table, indices: Sequence[int]) -> list[int]:
+def _match_price_columns(table: InputTable, indices: Sequence[int]) -> list[int]:
     """Return the columns whose names fit a price best."""
     keywords = {
         index: word for index in indices if (word := find_price_keyword(table.names[index]))
@@ -72,7 +72,7 @@ def _match_price_columns(table: Table, indices: Sequence[int]) -> list[int]:
     return [index for index, word in keywords.items() if word == best]
 
 
-def _list_number_columns(table: Table) -> list[int]:
+def _list_number_columns(table: InputTable) -> list[int]:
     """Return the columns of numbers, without times and without the index that pandas writes."""
     numeric = [
         index
@@ -95,7 +95,7 @@ def _list_number_columns(table: Table) -> list[int]:
     return numeric
 
 
-def _has_usual_name(table: Table, index: int) -> bool:
+def _has_usual_name(table: InputTable, index: int) -> bool:
     """Whether one row of the header calls a column a price. Another row may have a ticker."""
     if not (_QUANTITIES | {"tick", "hash"}).isdisjoint(split_words(table.names[index])):
         return False
@@ -112,6 +112,6 @@ def _names_other_numbers(name: str) -> bool:
     return not _NON_PRICE_WORDS.isdisjoint([*words, *(word.removesuffix("s") for word in words)])
 
 
-def _make_choice_error(table: Table, problem: str, candidates: Sequence[int]) -> InvalidInput:
+def _make_choice_error(table: InputTable, problem: str, candidates: Sequence[int]) -> InvalidInput:
     hint = f"choose the prices with column=: {table.format_choices(candidates)}"
     return InvalidInput(problem, hint=hint).with_code("ambiguous_column")

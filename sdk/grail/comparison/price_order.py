@@ -12,7 +12,7 @@ from grail.comparison import cells
 from grail.comparison.price_table import TIME_NAME
 from grail.errors import InvalidInput
 from grail.user_input.short_repr import format_input
-from grail.user_input.tables.table import Table, is_row_numbering, split_words
+from grail.user_input.tables.table import InputTable, is_row_numbering, split_words
 
 DIRECTIONS = {"oldest first": 1, "newest first": -1}
 
@@ -76,7 +76,7 @@ def is_ordering_name(name: str) -> bool:
     return bool(TIME_NAME.search(name)) or any(_has_name(name, pattern) for pattern in _COUNTERS)
 
 
-def is_ordering_column(table: Table, index: int) -> bool:
+def is_ordering_column(table: InputTable, index: int) -> bool:
     """Whether a column has times or counts blocks, so that it has no prices."""
     name = table.names[index]
     if is_ordering_name(name):
@@ -86,7 +86,7 @@ def is_ordering_column(table: Table, index: int) -> bool:
 
 
 def sort_rows_by_time(
-    source: Table, price_column: int, prices: Mapping[int, float], order: object
+    source: InputTable, price_column: int, prices: Mapping[int, float], order: object
 ) -> RowOrder:
     """Order the rows that have `prices`. `order` is a direction, a column, or None.
 
@@ -126,7 +126,7 @@ def _has_name(name: str, pattern: re.Pattern[str]) -> bool:
 
 
 def _correct_times_of_ids(
-    table: Table, by_column: RowOrder, index: int, others: Sequence[int]
+    table: InputTable, by_column: RowOrder, index: int, others: Sequence[int]
 ) -> RowOrder:
     """If the column of `order=` only numbers the rows, take their times from another, or none."""
     name = table.names[index]
@@ -144,7 +144,7 @@ def _correct_times_of_ids(
     return by_column
 
 
-def _find_time_column(table: Table, indices: Sequence[int], order: object) -> int | None:
+def _find_time_column(table: InputTable, indices: Sequence[int], order: object) -> int | None:
     """Return the chosen column; else the first with dates, with Unix times, or with such a name."""
     if order is not None:
         try:
@@ -167,7 +167,7 @@ def _find_time_column(table: Table, indices: Sequence[int], order: object) -> in
     return next(iter(dates or stamps or named), None)
 
 
-def _read_time_cells(table: Table, index: int) -> list[Any]:
+def _read_time_cells(table: InputTable, index: int) -> list[Any]:
     """Return the time cell of each row. A column of dates and one of hours count as one."""
     column = table.read_column(index)
     if ":" not in str(column[0]) and cells.parse_time_candidates(column[:1]):
@@ -187,7 +187,7 @@ def _keep_order(rows: Sequence[int], time_cells: Sequence[Any]) -> RowOrder:
     return RowOrder(rows, ascending[0] if len(ascending) == 1 else None)
 
 
-def _explain_missing_times(table: Table, indices: Sequence[int]) -> str:
+def _explain_missing_times(table: InputTable, indices: Sequence[int]) -> str:
     """Return a warning, unless the prices stand alone. Raises if a column may have the times."""
     is_bare = True
     for index in indices:
@@ -207,7 +207,7 @@ def _explain_missing_times(table: Table, indices: Sequence[int]) -> str:
 
 
 def _sort_by_time_cells(
-    table: Table,
+    table: InputTable,
     time_cells: Sequence[Any],
     counters: Sequence[Sequence[int]],
     prices: Sequence[float],
@@ -257,7 +257,7 @@ def _sort_by_time_cells(
     return RowOrder(rows, None if other_orders else [readings[0][row] for row in rows])
 
 
-def _are_trades(table: Table, ties: Sequence[Sequence[int]], prices: Sequence[float]) -> bool:
+def _are_trades(table: InputTable, ties: Sequence[Sequence[int]], prices: Sequence[float]) -> bool:
     """Whether these groups of rows with equal times are trades of one pair, and not many pairs."""
     if len({len(tie) for tie in ties}) == 1:  # each time has a row for each token
         return False
@@ -271,7 +271,7 @@ def _are_trades(table: Table, ties: Sequence[Sequence[int]], prices: Sequence[fl
     return all(max(group) <= MAX_TIE_RATIO * min(group) for group in groups)
 
 
-def _make_date_error(table: Table, time_cells: Sequence[Any]) -> InvalidInput:
+def _make_date_error(table: InputTable, time_cells: Sequence[Any]) -> InvalidInput:
     problems = (
         f"{table.locate(row)}: got {format_input(cell, 40)}, expected a date"
         for row, cell in enumerate(time_cells)

@@ -12,7 +12,7 @@ from grail.errors import InvalidInput
 from grail.user_input.tables.sources import read_table
 from grail.user_input.tables.table import (
     SAMPLE_ROWS,
-    Table,
+    InputTable,
     TableSpec,
     is_row_numbering,
     split_words,
@@ -33,13 +33,13 @@ def find_price_keyword(name: str) -> str:
     return "" if TIME_NAME.search(name) else next(keywords, "")
 
 
-def describe_column(table: Table, index: int) -> str:
+def describe_column(table: InputTable, index: int) -> str:
     """Return a column's name, or else its position."""
     position = index - table.index_count
     return table.names[index][:40] or ("index" if position < 0 else f"column {position}")
 
 
-def load_price_table(data: Any) -> Table:
+def load_price_table(data: Any) -> InputTable:
     """Read a list, a pandas object, an API's answer, or a file. Raises `InvalidInput`."""
     if hasattr(data, "iloc") and data.ndim == 1 and not data.name:
         data = data.rename("price")
@@ -89,14 +89,14 @@ def _find_data_start(sample: Sequence[Sequence[str]], are_data: Sequence[bool]) 
     return first_pair if has_header else first_number
 
 
-def _drop_comments(table: Table) -> Table:
+def _drop_comments(table: InputTable) -> InputTable:
     """Remove lines such as `# exported today`, and the fences of Markdown."""
     return table.select_rows(
         n for n, row in enumerate(table.rows) if not row[0].startswith(("# ", "```"))
     )
 
 
-def _split_header(source: Table) -> Table:
+def _split_header(source: InputTable) -> InputTable:
     """Split off the header, and the titles around it. They have no numbers and no dates."""
     source = _drop_comments(source)
     sample = source.rows[:SAMPLE_ROWS]
@@ -121,7 +121,7 @@ def _split_header(source: Table) -> Table:
     return _merge_header_rows(table, head, further_rows.values())
 
 
-def _read_below_single_name(table: Table) -> Table:
+def _read_below_single_name(table: InputTable) -> InputTable:
     """Read a header of one cell as the name of one column, or as a title above several."""
     first = table.rows[0] if table.rows else []
     has_columns = table.delimiter not in (",", " ") and any(first[1:])
@@ -131,7 +131,9 @@ def _read_below_single_name(table: Table) -> Table:
     return replace(table, rows=[[",".join(row)] for row in table.rows])
 
 
-def _merge_header_rows(table: Table, head: list[str], rows: Iterable[Sequence[str]]) -> Table:
+def _merge_header_rows(
+    table: InputTable, head: list[str], rows: Iterable[Sequence[str]]
+) -> InputTable:
     """Add further rows of the header, such as the tickers of yfinance, to tell names apart."""
     extra_rows = [
         row for row in rows if row != head and len(row) == len(head) and sum(map(bool, row)) > 1

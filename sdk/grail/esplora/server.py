@@ -30,7 +30,7 @@ from grail.esplora.submissions import (
 )
 from grail.web.api import NotFound
 from grail.web.listener import LOOPBACK, bind_sockets, start_server
-from grail.web.site import Network
+from grail.web.site import PageConnection
 from grail.web.site_app import read_body
 
 TOKEN_WARNING = "an ordinary wallet does not see tokens, and burns those whose coins it spends"  # noqa: S105
@@ -65,7 +65,7 @@ class EsploraServer(Renderable):
     Pass `url` to a wallet. Every program on this machine can read the chain there, and broadcast.
     """
 
-    def __init__(self, network: Network, *, port: int = 0) -> None:
+    def __init__(self, network: PageConnection, *, port: int = 0) -> None:
         """Index the chain, and start. Raises `InvalidInput` unless it is regtest, `Unavailable`."""
         chain = network.session.network.chain
         if chain != REGTEST:
@@ -96,7 +96,9 @@ class EsploraServer(Renderable):
         return [("address", self.url), ("warning", TOKEN_WARNING)]
 
 
-def open_esplora(network: Network, current: EsploraServer | None, port: int) -> EsploraServer:
+def open_esplora(
+    network: PageConnection, current: EsploraServer | None, port: int
+) -> EsploraServer:
     """Return `current` if it is open, or else a new server. Raises as `EsploraServer` does."""
     if current is None or not current.close.alive:
         return EsploraServer(network, port=port)
@@ -111,7 +113,7 @@ def open_esplora(network: Network, current: EsploraServer | None, port: int) -> 
 class _EsploraApp:
     """The ASGI app. Only the network's event loop touches the index."""
 
-    def __init__(self, network: Network) -> None:
+    def __init__(self, network: PageConnection) -> None:
         self._network = network
         self._index = ChainIndex()
         self._index_lock = anyio.Lock()

@@ -1,4 +1,4 @@
-"""`Follower`: finds the trade that moves an exchange to a recorded price."""
+"""`PriceFollower`: finds the trade that moves an exchange to a recorded price."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ MIN_PRECISE_UNITS = 10_000
 """A smaller trade does not show the exchange's depth."""
 
 
-class Move(NamedTuple):
+class PriceMove(NamedTuple):
     """A trade, the price after it, and whether that is the recorded price."""
 
     side: int
@@ -28,7 +28,7 @@ class Move(NamedTuple):
     has_arrived: bool
 
 
-class Follower:
+class PriceFollower:
     """Searches on a root of the price: within a range, its change is proportional to the amount."""
 
     def __init__(self) -> None:
@@ -56,7 +56,7 @@ class Follower:
         price: float,
         target: float,
         read_price_after: Callable[[Fill], float | None],
-    ) -> Move | None:
+    ) -> PriceMove | None:
         """Return the trade from `price` to `target`, or the largest one that stops before it."""
         side = int(target > price)
         goal = self._weigh_move(price, target, side)
@@ -87,10 +87,10 @@ class Follower:
                 if is_near or (cost > 0 and abs(missing_weight) * cost <= 1.5):
                     if fill.paid > MIN_PRECISE_UNITS:
                         self._cost = fill.paid / weight
-                    return Move(side, fill, price_after, has_arrived=True)
+                    return PriceMove(side, fill, price_after, has_arrived=True)
                 if missing_weight > 0:
                     low = fill.paid
-                    best = Move(side, fill, price_after, has_arrived=False)
+                    best = PriceMove(side, fill, price_after, has_arrived=False)
                     if fill.paid < fill.offered:  # the liquidity ends before the price
                         break
                 else:

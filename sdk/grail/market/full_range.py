@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import math
 
-from grail.client.liquidity.provider import Trial
+from grail.client.liquidity.provider import LiquidityTrial
 from grail.client.liquidity.steps import run_now
 from grail.errors import InvalidInput, Unsatisfied
 from grail.market.venue import Venue
@@ -48,7 +48,7 @@ def plan_full_range(venue: Venue, owner: int) -> Plan:
     )
 
 
-def _plan_trial(venue: Venue, trial: Trial, owner: int) -> Plan:
+def _plan_trial(venue: Venue, trial: LiquidityTrial, owner: int) -> Plan:
     world = venue.world
     action = SimulatedApp(Simulation(world, funds=0), venue.state.app).action(trial.action)
     arguments = action.parameters.read(world, trial.arguments, {})

@@ -19,7 +19,7 @@ Holder = int | bytes
 """The number of a wallet, or the key of an app."""
 
 
-class Reading(NamedTuple):
+class HoldingsReading(NamedTuple):
     """What everybody owns. `failed_claims` has the problem of a holder's claim on an app."""
 
     holdings: Mapping[Holder, Holdings]
@@ -36,7 +36,7 @@ class Inventory:
         self.valuation = valuation
 
     @cached_property
-    def reading(self) -> Reading:
+    def reading(self) -> HoldingsReading:
         """What everybody owns."""
         return read_holdings(self.world, self.positions, self.valuation)
 
@@ -62,7 +62,7 @@ def _read_app(world: World, state: AppState) -> Holdings:
     return holdings
 
 
-def read_holdings(world: World, book: PositionBook, valuation: Valuation) -> Reading:
+def read_holdings(world: World, book: PositionBook, valuation: Valuation) -> HoldingsReading:
     """Return the holdings of all wallets and apps.
 
     A wallet owns its open orders, and what its positions and claims would pay instead of their
@@ -107,7 +107,7 @@ def read_holdings(world: World, book: PositionBook, valuation: Valuation) -> Rea
             assert supply_field is not None
             own_units = issuer.pool.holds[0] if token == issuer.tokens[0] else 0
             add(issuer.app.key, {token: own_units - issuer.pool.fields[supply_field]})
-    return Reading(holdings, positions, failed_claims)
+    return HoldingsReading(holdings, positions, failed_claims)
 
 
 def _take_shares(

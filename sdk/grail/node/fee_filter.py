@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from grail.errors import InvalidInput, NodeError
 from grail.node.node import Node
-from grail.node.rpc_answer import Fields
+from grail.node.rpc_answer import RpcFields
 from grail.types import BlockHash
 
 MAX_TRANSACTIONS_WEIGHT = 3_992_000
@@ -71,8 +71,8 @@ async def _fetch_candidates(node: Node) -> list[Candidate]:
                 "min_fee_rate needs a node that reports its mempool's chunks",
                 hint="use Bitcoin Core 31 or later",
             )
-        fields = Fields("getrawmempool", entry)
-        chunk_fee = Fields("getrawmempool", fields.get("fees")).sats("chunk")
+        fields = RpcFields("getrawmempool", entry)
+        chunk_fee = RpcFields("getrawmempool", fields.get("fees")).sats("chunk")
         chunk_rate = Fraction(4 * chunk_fee, fields.uint("chunkweight"))
         ancestors = fields.uint("ancestorcount")
         candidates.append(Candidate(txid, chunk_rate, ancestors, fields.uint("weight")))

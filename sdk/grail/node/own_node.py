@@ -17,7 +17,7 @@ from grail.bitcoin.tx import Tx, TxIn
 from grail.errors import DecodeError, InvalidInput, NodeError, NodeUnfit, Refused, Unavailable
 from grail.node.cluster_limits import DEFAULT_UNCONFIRMED, uses_clusters
 from grail.node.node import NOT_FOUND, WARMING_UP, Node
-from grail.node.rpc_answer import Fields
+from grail.node.rpc_answer import RpcFields
 from grail.storage.private_files import write_private
 from grail.types import OutPoint, Txid, TxOut
 
@@ -102,7 +102,7 @@ async def check_node_requirements(
         node, (*(OPERATOR_CALLS if operator else WALLET_CALLS), *calls)
     )
     if not problems:
-        network = Fields("getnetworkinfo", await node.call("getnetworkinfo"))
+        network = RpcFields("getnetworkinfo", await node.call("getnetworkinfo"))
         problems = _find_version_problems(network) or [
             *_find_sync_problems(chain_info, node_chain.chain),
             *await _find_txindex_problems(node, chain_info),
@@ -119,7 +119,7 @@ async def check_cluster_support(node: Node, max_unconfirmed: int, *, operator: b
     """
     if not uses_clusters(max_unconfirmed):
         return
-    mempool = Fields("getmempoolinfo", await node.call("getmempoolinfo"))
+    mempool = RpcFields("getmempoolinfo", await node.call("getmempoolinfo"))
     need = (
         f"a network with max_unconfirmed={max_unconfirmed} needs clusters of "
         f"{max_unconfirmed + 1} transactions"
@@ -147,11 +147,11 @@ def _reject_if_problems(node: Node, problems: list[_NodeProblem]) -> None:
         )
 
 
-async def _fetch_chain_info(node: Node) -> Fields:
+async def _fetch_chain_info(node: Node) -> RpcFields:
     """Return the answer to `getblockchaininfo`. Errors get a hint for a node that is new to us."""
     port_hint = "use the node's RPC port (-rpcport): 18443 on regtest, 38332 on a signet"
     try:
-        return Fields("getblockchaininfo", await node.call("getblockchaininfo"))
+        return RpcFields("getblockchaininfo", await node.call("getblockchaininfo"))
     except NodeError as exc:
         if exc.code != WARMING_UP:
             raise
@@ -166,7 +166,7 @@ async def _fetch_chain_info(node: Node) -> Fields:
         raise
 
 
-def _identify_chain(chain_info: Fields, expected: NodeChain | None) -> NodeChain:
+def _identify_chain(chain_info: RpcFields, expected: NodeChain | None) -> NodeChain:
     name = chain_info.text("chain")
     if name not in CHAINS:
         raise NodeUnfit(
@@ -204,7 +204,7 @@ async def _find_whitelist_problems(node: Node, calls: tuple[str, ...]) -> list[_
     ]
 
 
-def _find_version_problems(network: Fields) -> list[_NodeProblem]:
+def _find_version_problems(network: RpcFields) -> list[_NodeProblem]:
     version = network.uint("version") // 10_000
     if version >= MIN_CORE_VERSION:
         return []
@@ -213,7 +213,7 @@ def _find_version_problems(network: Fields) -> list[_NodeProblem]:
     ]
 
 
-def _find_sync_problems(chain_info: Fields, chain: Chain) -> list[_NodeProblem]:
+def _find_sync_problems(chain_info: RpcFields, chain: Chain) -> list[_NodeProblem]:
     problems = []
     if chain_info.has("pruned") and chain_info.flag("pruned"):
         problems.append(
@@ -239,11 +239,11 @@ def _find_sync_problems(chain_info: Fields, chain: Chain) -> list[_NodeProblem]:
     return problems
 
 
-async def _find_txindex_problems(node: Node, chain_info: Fields) -> list[_NodeProblem]:
-    indexes = Fields("getindexinfo", await node.call("getindexinfo"))
+async def _find_txindex_problems(node: Node, chain_info: RpcFields) -> list[_NodeProblem]:
+    indexes = RpcFields("getindexinfo", await node.call("getindexinfo"))
     if not indexes.has("txindex"):
         return [_NodeProblem("it has no transaction index", "start it with -txindex=1")]
-    index = Fields("getindexinfo", indexes.get("txindex"))
+    index = RpcFields("getindexinfo", indexes.get("txindex"))
     index_height = index.uint("best_block_height")
     tip = chain_info.uint("blocks")
     if index.flag("synced") or index_height >= tip:
@@ -255,13 +255,13 @@ async def _find_txindex_problems(node: Node, chain_info: Fields) -> list[_NodePr
     ]
 
 
-async def _find_mempool_problems(node: Node, network: Fields) -> list[_NodeProblem]:
+async def _find_mempool_problems(node: Node, network: RpcFields) -> list[_NodeProblem]:
     problems = []
     if not network.flag("localrelay"):
         problems.append(
             _NodeProblem("it accepts no transactions from peers", "start it with -blocksonly=0")
         )
-    mempool = Fields("getmempoolinfo", await node.call("getmempoolinfo"))
+    mempool = RpcFields("getmempoolinfo", await node.call("getmempoolinfo"))
     for limit, minimum in MIN_CLUSTER_LIMITS.items():
         if mempool.has(limit) and mempool.uint(limit) < minimum:
             problem = f"its {limit} is {mempool.uint(limit):,}, expected at least {minimum:,}"

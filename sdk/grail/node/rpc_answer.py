@@ -74,7 +74,7 @@ def read_block_hashes(what: str, value: object) -> list[BlockHash]:
     return [read_block_hash(what, item) for item in value]
 
 
-class Fields:
+class RpcFields:
     """The fields of a JSON object. Methods raise `DecodeError` for fields of another type."""
 
     def __init__(self, what: str, value: object) -> None:

@@ -12,7 +12,7 @@ from grail.errors import GrailError, InvalidInput
 from grail.page.api.apps import classify_contract
 from grail.payments.session import Session
 from grail.protocol.charms.app import Contract
-from grail.web.site import Network
+from grail.web.site import PageConnection
 
 if TYPE_CHECKING:
     from grail.contract.pooled_app import PooledApp
@@ -27,7 +27,7 @@ class ClassConnector:
 
     def __init__(
         self,
-        connect: Callable[[], Network],
+        connect: Callable[[], PageConnection],
         classes: Sequence[type[PooledApp]],
         report: Callable[[str], None],
     ) -> None:
@@ -39,7 +39,7 @@ class ClassConnector:
         self._checked: set[Contract] = set()
         self._failed_at: dict[Contract, int] = {}
 
-    def __call__(self) -> Network:
+    def __call__(self) -> PageConnection:
         """Return the network, after opening its new apps with their classes."""
         network = self._connect()
         if self._classes:

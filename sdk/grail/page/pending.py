@@ -16,7 +16,7 @@ from grail.page.public.session import is_visitor
 from grail.payments.pending_calls import UNPAID_STATES, CallState, list_pending_calls
 from grail.payments.session import Session
 from grail.wallet.payee import group_wallets_by_script
-from grail.web.error_texts import Reader, format_error_line
+from grail.web.error_texts import ErrorReader, format_error_line
 from grail.web.site import render_section
 
 OUTPUT_ID = "pending-result"
@@ -41,7 +41,7 @@ def render_pending_section(session: Session, *, in_btc: bool | None) -> Html:
     if idle_calls:
         if in_btc is None:
             in_btc = ViewUnits.for_network(session.labels).in_btc
-        reader = Reader(is_visitor=False, labels=session.labels, in_btc=in_btc)
+        reader = ErrorReader(is_visitor=False, labels=session.labels, in_btc=in_btc)
         summaries = {str(call.txid): summarize_pending(session, call, reader) for call in calls}
         for account, *_ in group_wallets_by_script(session.store, session.network.chain).values():
             for call in idle_calls:

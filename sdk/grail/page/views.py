@@ -28,7 +28,7 @@ from grail.page.transactions import render_transaction_page
 from grail.page.wallets import render_address_page, render_wallet_page, render_wallets_page
 from grail.storage import class_list
 from grail.web.api import Endpoint, Stream
-from grail.web.site import Action, PageRequest, PageResponse, View, render_section
+from grail.web.site import PageAction, PageRequest, PageResponse, PageView, render_section
 
 SEARCH_HELP = (
     "Search finds a txid or its beginning, an address, a block by its number or hash, and wallets, "
@@ -48,7 +48,7 @@ async def handle_search(request: PageRequest) -> PageResponse | str:
     )
 
 
-def add_toolbar(view: View) -> View:
+def add_toolbar(view: PageView) -> PageView:
     """Add what every view has: the acting wallet, the newest block and the unfinished calls."""
 
     async def render_with_toolbar(request: PageRequest) -> PageResponse | str:
@@ -73,31 +73,31 @@ def add_toolbar(view: View) -> View:
     return replace(view, make=render_with_toolbar)
 
 
-_CLASS_VIEW = View("/class", render_class_page)
+_CLASS_VIEW = PageView("/class", render_class_page)
 
 _VIEWS = (
-    View("/", render_chain_page, menu="Chain"),
-    View("/blocks/{height}", render_block_page),
-    View("/transactions/{txid}", render_transaction_page),
-    View("/traces/{txid}", render_trace_page),
-    View("/apps", render_apps_page, menu="Apps"),
-    View("/apps/{name:path}", render_app_page),
-    View("/operators", render_operators_page, menu="Operators", seconds=2.0),
-    View("/requests/{name}", render_request_page),
-    View("/wallets", render_wallets_page, menu="Wallets"),
-    View("/wallets/{name}", render_wallet_page),
-    View("/addresses/{address}", render_address_page),
-    View("/passkeys/{name}", render_passkey_progress, seconds=0.5),
-    View("/search", handle_search),
+    PageView("/", render_chain_page, menu="Chain"),
+    PageView("/blocks/{height}", render_block_page),
+    PageView("/transactions/{txid}", render_transaction_page),
+    PageView("/traces/{txid}", render_trace_page),
+    PageView("/apps", render_apps_page, menu="Apps"),
+    PageView("/apps/{name:path}", render_app_page),
+    PageView("/operators", render_operators_page, menu="Operators", seconds=2.0),
+    PageView("/requests/{name}", render_request_page),
+    PageView("/wallets", render_wallets_page, menu="Wallets"),
+    PageView("/wallets/{name}", render_wallet_page),
+    PageView("/addresses/{address}", render_address_page),
+    PageView("/passkeys/{name}", render_passkey_progress, seconds=0.5),
+    PageView("/search", handle_search),
     _CLASS_VIEW,
 )
 
-VIEWS: Sequence[View] = tuple(map(add_toolbar, _VIEWS))
+VIEWS: Sequence[PageView] = tuple(map(add_toolbar, _VIEWS))
 
-ACTIONS: Sequence[Action | Endpoint | Stream] = (
-    Action("/backup", start_backup),
-    Action("/restore", start_restore),
-    Action("/passkeys/{name}/cancel", cancel_passkey_call),
-    Action("/class/mining", set_mining_permission),
+ACTIONS: Sequence[PageAction | Endpoint | Stream] = (
+    PageAction("/backup", start_backup),
+    PageAction("/restore", start_restore),
+    PageAction("/passkeys/{name}/cancel", cancel_passkey_call),
+    PageAction("/class/mining", set_mining_permission),
     *ROUTES,
 )

@@ -26,7 +26,7 @@ from grail.payments.status import LiveStatus
 from grail.protocol.charms.app import Contract
 from grail.protocol.requests.configuration import Configuration
 from grail.protocol.rounds.messages import Scope
-from grail.quorum.asking import Limits, Slow
+from grail.quorum.asking import QuorumLimits, Slow
 from grail.quorum.client import Collected
 from grail.quorum.pool_queue import PlaceCallback, ReadyWaiter, Turn
 from grail.quorum.transport import HostTransport
@@ -61,7 +61,7 @@ class SendContext(Protocol):
     labels: Labels
     request_log: RequestLog
     receipts: list[Receipt]
-    limits: Limits
+    limits: QuorumLimits
     slow: Slow
     rate: int
     watch_only_scripts: frozenset[bytes]

@@ -34,7 +34,7 @@ Frames = Frame | Mapping[int, Frame]
 
 
 @dataclass(frozen=True, slots=True)
-class Limits:
+class QuorumLimits:
     """Timeouts in seconds, and numbers of retries. Safety does not depend on them.
 
     - `answer`: timeout for an answer.
@@ -83,7 +83,7 @@ class Operators:
 
     scope: Scope
     transport: Transport
-    limits: Limits = field(default_factory=Limits)
+    limits: QuorumLimits = field(default_factory=QuorumLimits)
     report: Report = field(default_factory=Report)
     chance: Random = field(default_factory=SystemRandom, repr=False)
     slow: Slow = field(default_factory=Slow, repr=False)

@@ -24,7 +24,7 @@ from grail.quorum.readiness import (
 )
 from grail.quorum.transport import Transport
 from grail.storage.devnet_problems import (
-    Problem,
+    DevnetProblem,
     describe_stopped_processes,
     find_outage,
     format_devnet_command,
@@ -55,7 +55,7 @@ class Health:
     """
 
     status: Literal["healthy", "degraded", "unhealthy"]
-    problems: tuple[Problem, ...] = ()
+    problems: tuple[DevnetProblem, ...] = ()
     operators: Mapping[str, str] = field(default_factory=dict)
     quorum: int | None = None
 
@@ -121,9 +121,9 @@ async def check_health(
             chain = await node.getblockchaininfo()
     except TimeoutError:
         reason = f"node {node.url}: no answer in {seconds:g} s"
-        return Health("unhealthy", (Problem(reason, "the node may be busy: try again"),))
+        return Health("unhealthy", (DevnetProblem(reason, "the node may be busy: try again"),))
     except GrailError as exc:
-        return Health("unhealthy", (Problem(str(exc), exc.hint),))
+        return Health("unhealthy", (DevnetProblem(str(exc), exc.hint),))
     return judge_health(file, processes, answers, chain)
 
 
@@ -151,7 +151,7 @@ def judge_health(
     if answers.unreadable:
         reason = "some enclaves run a different release, so it is unknown whether they can sign"
         hint = f"run {format_devnet_command(file.folder, 'upgrade')}" if file.is_devnet else ""
-        return Health("degraded", (Problem(reason, hint),))
+        return Health("degraded", (DevnetProblem(reason, hint),))
     newest = select_newest(answers.reports.values()) if answers.reports else None
     keys = newest.members | newest.expelled if newest else {each.key for each in file.operators}
     obstacles = {
@@ -211,24 +211,24 @@ def _describe_obstacle(
     names: list[str],
     answers: ReadinessAnswers,
     chain: ChainInfo,
-) -> Problem:
+) -> DevnetProblem:
     subject = format_subject(names)
     match obstacle:
         case Obstacle.OTHER_BRANCH:
             blocks = max(_count_missing_blocks(each, chain) for each in answers.reports.values())
-            return Problem(
+            return DevnetProblem(
                 f"{subject} on a branch that is at least as long as the node's chain",
                 _format_mining_hint(file, blocks),
             )
         case Obstacle.HALTED:
-            return Problem(
+            return DevnetProblem(
                 f"{subject} halted: a quorum has signed an invalid transaction", HALTED_HINT
             )
         case Obstacle.EXPELLED:
-            return Problem(f"{subject} expelled", "only a roster change replaces an operator")
+            return DevnetProblem(f"{subject} expelled", "only a roster change replaces an operator")
         case Obstacle.CUT_OFF if file.is_devnet and any(file.folder.glob("hosts/*.cut")):
             hint = f"run {format_devnet_command(file.folder, 'heal')}"
-            return Problem(f"{subject} cut off by a partition", hint)
+            return DevnetProblem(f"{subject} cut off by a partition", hint)
         case Obstacle.CATCHING_UP if not _has_roster(answers.reports.values()):
             reason = "no enclave has seen the deploy of zkBTC yet"
         case _:
@@ -236,7 +236,7 @@ def _describe_obstacle(
     hint = "wait a few seconds"
     if file.is_devnet:
         hint += f", and if that fails, read {format_devnet_command(file.folder, 'logs', names[0])}"
-    return Problem(reason, hint)
+    return DevnetProblem(reason, hint)
 
 
 _PREDICATES = {

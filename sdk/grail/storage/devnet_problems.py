@@ -24,7 +24,7 @@ HOSTS_MIN_FREE_BYTES = 2**20
 
 
 @dataclass(frozen=True, slots=True)
-class Problem:
+class DevnetProblem:
     """What is wrong with a network, and what to do about it."""
 
     reason: str
@@ -34,7 +34,7 @@ class Problem:
         return f"{self.reason}: {self.hint}" if self.hint else self.reason
 
 
-def find_outage(file: NetworkFile) -> Problem | None:
+def find_outage(file: NetworkFile) -> DevnetProblem | None:
     """Return the problem that stops the whole devnet, if there is one.
 
     `file` may be outdated: this also notices that the devnet was deleted, or that it has moved.
@@ -42,44 +42,44 @@ def find_outage(file: NetworkFile) -> Problem | None:
     return _find_ended_devnet(file) or _find_stopped_node(file) or _find_full_disk(file)
 
 
-def _find_ended_devnet(file: NetworkFile) -> Problem | None:
+def _find_ended_devnet(file: NetworkFile) -> DevnetProblem | None:
     folder = file.folder
     name = file.name
     if not folder.exists():
-        return Problem(f"devnet {name!r} was deleted", "start a new one, and connect again")
+        return DevnetProblem(f"devnet {name!r} was deleted", "start a new one, and connect again")
     if hint := network_file.format_busy_manager_hint(folder):
-        return Problem(f"devnet {name!r} is not running", hint)
+        return DevnetProblem(f"devnet {name!r} is not running", hint)
     try:
         current_file = network_file.load(folder)
     except GrailError:
         return None
     if current_file.token != file.token:
         hint = "connect again, and open your wallets there"
-        return Problem(f"a new devnet has replaced {name!r}", hint)
+        return DevnetProblem(f"a new devnet has replaced {name!r}", hint)
     if not current_file.running:
         hint = f"resume it with `{network_file.format_start_command(folder)}`, and try again"
-        return Problem(f"devnet {name!r} is not running", hint)
+        return DevnetProblem(f"devnet {name!r} is not running", hint)
     if current_file.node_url != file.node_url:
         reason = f"the node of devnet {name!r} is at {current_file.node_url}"
-        return Problem(reason, "connect again, using the devnet's name")
+        return DevnetProblem(reason, "connect again, using the devnet's name")
     return None
 
 
-def _find_stopped_node(file: NetworkFile) -> Problem | None:
+def _find_stopped_node(file: NetworkFile) -> DevnetProblem | None:
     state = read_process_states(file.folder).get(NODE_PROCESS, "running")  # or the user's own
     if state == "running":
         return None
     [problem] = describe_stopped_processes(file.folder, {NODE_PROCESS: state})
     if state == "dead" and _has_less_free_space(file.folder / "node", NODE_MIN_FREE_BYTES):
         hint = f"free some space on the disk of {file.folder}; then {problem.hint}"
-        return Problem(f"{problem.reason}, and its disk is almost full", hint)
+        return DevnetProblem(f"{problem.reason}, and its disk is almost full", hint)
     return problem
 
 
-def _find_full_disk(file: NetworkFile) -> Problem | None:
+def _find_full_disk(file: NetworkFile) -> DevnetProblem | None:
     if not _has_less_free_space(file.folder / "hosts", HOSTS_MIN_FREE_BYTES):
         return None
-    return Problem(
+    return DevnetProblem(
         "the disk is full, so the operators cannot store their votes",
         f"free some space on the disk of {file.folder}",
     )
@@ -97,7 +97,9 @@ _START_OPERATORS_HINT = add_web_wording(
 )
 
 
-def describe_stopped_processes(folder: Path, states: Mapping[str, ProcessState]) -> list[Problem]:
+def describe_stopped_processes(
+    folder: Path, states: Mapping[str, ProcessState]
+) -> list[DevnetProblem]:
     """Return a problem for the dead processes among `states`, and one for the paused ones."""
     problems = []
     if dead_nodes := _list_nodes(name for name in states if states[name] == "dead"):
@@ -109,11 +111,11 @@ def describe_stopped_processes(folder: Path, states: Mapping[str, ProcessState])
             hint += ", and likewise for the others" * (len(dead_nodes) > 1)
         if NODE_PROCESS not in dead_nodes:
             hint = _START_OPERATORS_HINT.format(how=hint)
-        problems.append(Problem(f"{format_subject(dead_nodes)} dead", hint))
+        problems.append(DevnetProblem(f"{format_subject(dead_nodes)} dead", hint))
     if paused_nodes := _list_nodes(name for name in states if states[name] == "paused"):
         hint = f"run {format_devnet_command(folder, 'resume', paused_nodes[0])}"
         hint += ", and likewise for the others" * (len(paused_nodes) > 1)
-        problems.append(Problem(f"{format_subject(paused_nodes)} paused", hint))
+        problems.append(DevnetProblem(f"{format_subject(paused_nodes)} paused", hint))
     return problems
 
 

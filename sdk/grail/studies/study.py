@@ -164,7 +164,7 @@ class _Player:
 
 
 @dataclass(frozen=True)
-class _Trial:
+class _FirstRun:
     """The first run of the first setting that has a result, as this process has played it."""
 
     run: int
@@ -184,7 +184,7 @@ class _Trial:
 
 def _play_trial(
     player: _Player, first_prices: Sequence[PriceSeries], original: Simulation | None
-) -> _Trial:
+) -> _FirstRun:
     """Play in this process, where a typo has its traceback. Raises the first run's error."""
     originals = [] if original is None else [original]
     progress = read_progress(originals)
@@ -202,7 +202,7 @@ def _play_trial(
                     hint="take wallets and apps from the function's first argument: "
                     'sim.wallet("alice"), sim.app("POOL")',
                 )
-        return _Trial(run, outcome, [state.app for state in sim.world.apps.values()])
+        return _FirstRun(run, outcome, [state.app for state in sim.world.apps.values()])
     raise errors[0]
 
 

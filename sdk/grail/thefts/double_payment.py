@@ -12,7 +12,7 @@ from grail.bitcoin.network import REGTEST
 from grail.bitcoin.script import dust_limit
 from grail.bitcoin.tx import Tx, TxIn
 from grail.errors import InsufficientFunds, InvalidInput
-from grail.node.rpc_answer import Fields
+from grail.node.rpc_answer import RpcFields
 from grail.payments.block_state import get_output_charms
 from grail.payments.receipt import Receipt
 from grail.payments.records import Outgoing, encode_signed_request
@@ -29,8 +29,8 @@ async def spend_payment_twice(session: Session, account: Account, txid: Txid) ->
     await _check_unconfirmed(session, txid)
     coins = await _fetch_plain_inputs(session, account, txid)
     # It must pay for all that it evicts, such as the receiver's child, and for its own size.
-    entry = Fields("getmempoolentry", await session.node.call("getmempoolentry", str(txid)))
-    evicted_fees = Fields("getmempoolentry", entry.get("fees")).sats("descendant")
+    entry = RpcFields("getmempoolentry", await session.node.call("getmempoolentry", str(txid)))
+    evicted_fees = RpcFields("getmempoolentry", entry.get("fees")).sats("descendant")
     fee = evicted_fees + session.rate * _build_refund(account, coins, 0).vsize
     total = sum(output.sats for output in coins.values())
     if total - fee < dust_limit(account.script):

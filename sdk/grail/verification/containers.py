@@ -10,7 +10,7 @@ from grail.contract.app_class.utxo_classes import SATS
 from grail.contract.datatypes.values import NOBODY
 from grail.verification import loops, numbers
 from grail.verification.numbers import Cond, Num
-from grail.verification.paths import Refused, Unreadable, check_owned, decide_branch, mark_owned
+from grail.verification.paths import PathRefused, Unreadable, check_owned, decide_branch, mark_owned
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term
 from grail.verification.values import Modelled, SymbolicId, build_equality, is_constant, is_sequence
@@ -24,7 +24,7 @@ def resolve_index(index: object, count: int) -> int:
     for candidate in range(start, stop):
         if decide_branch(t.equal(term, t.integer(candidate))):
             return candidate % count
-    raise Refused
+    raise PathRefused
 
 
 def resolve_slice(ends: slice, count: int) -> slice:
@@ -78,7 +78,7 @@ class SymbolicSequence(Modelled):
         for index, item in enumerate(loops.iter_items(self._items)):
             if decide_branch(build_equality(item, value)):
                 return index
-        raise Refused
+        raise PathRefused
 
     def do_count(self, value: object, /) -> Num:
         return loops.sum_of(
@@ -183,7 +183,7 @@ class SymbolicDict(SymbolicSet):
 
     def item(self, key: object) -> Any:
         if (index := self.find(key)) is None:
-            raise Refused
+            raise PathRefused
         return self.values[index]
 
     def set_item(self, key: object, value: object) -> None:

@@ -125,7 +125,7 @@ def _join_leaves(type_: Any, leaves: Iterator[FailingValue]) -> str:
     return f"{constructor}({', '.join(parts)})"
 
 
-class _Column(NamedTuple):
+class _TableColumn(NamedTuple):
     """A column of a table. The one that says whether a key exists has no `path`."""
 
     table: str | int
@@ -147,7 +147,7 @@ class _TermFormatter:
         paths = _list_paths(model.classes[0], model.types[0])
         self._names = {cell: f"self{path}" for cell, path in zip(cells, paths, strict=False)}
         self._types = dict(zip(cells, _list_leaves(model.types[0].values()), strict=False))
-        self._columns: dict[t.Function, _Column] = {}
+        self._columns: dict[t.Function, _TableColumn] = {}
         for table in self._tables:
             self._add_columns(table)
         if action:
@@ -180,13 +180,13 @@ class _TermFormatter:
         elif name == OTHER_BALANCES:
             pass
         elif model.maps[name].shape.is_set:
-            self._columns[columns.pop()] = _Column(name, None, values.Condition)
+            self._columns[columns.pop()] = _TableColumn(name, None, values.Condition)
         else:
             leaves = _list_leaves(model.maps[name].values)
-        self._columns[presence] = _Column(name, None, values.Condition)
+        self._columns[presence] = _TableColumn(name, None, values.Condition)
         for index, column in enumerate(columns):
             leaf = leaves[index] if index < len(leaves) else values.Number
-            self._columns[column] = _Column(name, paths[index], leaf)
+            self._columns[column] = _TableColumn(name, paths[index], leaf)
 
     def is_stored_entry(self, term: Term) -> bool:
         """Return whether an entry exists in the example, so that a loop visits it."""

@@ -23,7 +23,7 @@ from grail.contract.datatypes.values import Number, Owner, Token
 from grail.contract.execution.plain.coins import encode_field_value
 from grail.verification import reach, stored
 from grail.verification.numbers import check_ordinary
-from grail.verification.paths import Refused, Unreadable, current, decide_branch
+from grail.verification.paths import PathRefused, Unreadable, current, decide_branch
 from grail.verification.smt import terms as t
 from grail.verification.smt.terms import Term, Terms
 from grail.verification.stored import AMOUNTS, RecordReferences, SymbolicTable
@@ -188,7 +188,7 @@ class Model:
             return make_id_term(Token, token)
         if layout.any_token:  # the app may accept it
             raise Unreadable("a token that no field names")
-        raise Refused
+        raise PathRefused
 
 
 def _compute_ranges(types: Mapping[str, Any]) -> dict[str, range]:
@@ -224,7 +224,7 @@ def begin_run(model: Model) -> Iterator[ModelRun]:
     token = _run.set(ModelRun(model, RecordReferences()))
     try:
         yield _run.get()
-    except (Refused, Unreadable):
+    except (PathRefused, Unreadable):
         raise
     except Exception as error:
         raise make_unreadable_error(error) from error

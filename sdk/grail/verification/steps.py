@@ -247,7 +247,7 @@ class _OutdatedPrice(_MissingPrice):
     """Reading it counts as false, so a proof must show that the action rejects such a price."""
 
     def attribute(self, _name: str) -> Any:
-        raise paths.Refused
+        raise paths.PathRefused
 
 
 def _list_oracle_keys(coins: Sequence[CoinRecord]) -> list[Term]:
@@ -272,7 +272,7 @@ def list_invariant_paths(
 
     def run() -> None:
         paths.current().known.update(known)
-        with suppress(paths.Refused, paths.Unreadable), begin_run(model):
+        with suppress(paths.PathRefused, paths.Unreadable), begin_run(model):
             call(getattr(model.chain.app, invariant), step.attribute("after"), step)
 
     return [path for path, _ in paths.explore(run, in_invariant=True)]

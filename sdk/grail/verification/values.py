@@ -25,7 +25,7 @@ from grail.runtime.code_origin import (
 from grail.verification import numbers
 from grail.verification.numbers import Cond, Num, check_ordinary, is_number
 from grail.verification.paths import (
-    Refused,
+    PathRefused,
     Unreadable,
     check_not_copied,
     current,
@@ -122,7 +122,7 @@ class StepArguments(Namespace):
 
     def attribute(self, name: str) -> Any:  # noqa: D102
         if name not in self.parts:
-            raise Refused
+            raise PathRefused
         return super().attribute(name)
 
 

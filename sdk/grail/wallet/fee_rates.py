@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from grail.errors import DecodeError, InvalidInput, NodeError, NodeUnfit
 from grail.node.node import Node
-from grail.node.rpc_answer import Fields
+from grail.node.rpc_answer import RpcFields
 
 FEE_RATE = 2
 """The fee rate in sat/vB if the node has no estimate. It is enough while blocks have room."""
@@ -42,7 +42,9 @@ async def fetch_fee_estimate(node: Node) -> int | None:
     Returns None if the node has seen too few transactions, or does not offer the call to this user.
     """
     try:
-        reply = Fields("estimatesmartfee", await node.call("estimatesmartfee", CONFIRMATION_TARGET))
+        reply = RpcFields(
+            "estimatesmartfee", await node.call("estimatesmartfee", CONFIRMATION_TARGET)
+        )
         rate = reply.sats("feerate") if reply.has("feerate") else 0
     except (NodeError, NodeUnfit, DecodeError):
         return None

@@ -84,7 +84,7 @@ class ErrorText(Struct, omit_defaults=True):
 
 
 @dataclass(frozen=True)
-class Reader:
+class ErrorReader:
     """Who reads a text. A visitor has no shell, and cannot change an app or the network.
 
     `labels` is None if the network cannot be opened. `reserved` has the amounts that the pending
@@ -136,7 +136,7 @@ class Reader:
         return f"{advice}. {ONLY_AUTHOR_MINES}" if self.is_visitor and self.is_regtest else advice
 
 
-def describe_error(error: GrailError, reader: Reader) -> ErrorText:
+def describe_error(error: GrailError, reader: ErrorReader) -> ErrorText:
     """Return an error's text. One without a code or details keeps its own message."""
     if reader.is_visitor and (reader.labels is None or _is_node_failure(error)):
         hint = "try again later. If your call then appears under Pending calls, finish it there"
@@ -149,11 +149,11 @@ def describe_error(error: GrailError, reader: Reader) -> ErrorText:
 
 def format_error_line(error: GrailError, *, is_visitor: bool) -> str:
     """Return an error's message and hint, for a notice inside a view."""
-    text = _describe_any(error, Reader(is_visitor))
+    text = _describe_any(error, ErrorReader(is_visitor))
     return "; ".join(filter(None, (text.message, text.hint)))
 
 
-def _select_text(error: GrailError, reader: Reader) -> ErrorText:
+def _select_text(error: GrailError, reader: ErrorReader) -> ErrorText:
     text = _describe_any(error, reader)
     if "paid_units" in error.details:  # the other texts say that nothing was paid
         hint = select_page_hint(
@@ -175,7 +175,7 @@ def _is_node_failure(error: GrailError) -> bool:
     return isinstance(error, Unavailable) and error.is_node
 
 
-def _describe_any(error: GrailError, reader: Reader) -> ErrorText:
+def _describe_any(error: GrailError, reader: ErrorReader) -> ErrorText:
     title, message, rule = "Not done", str(error), ""
     if isinstance(error, Refused | RuleBroken):
         message = message.removeprefix(f"{error.rule}: ").removeprefix("LimitMissed: ")
@@ -203,7 +203,7 @@ def _describe_any(error: GrailError, reader: Reader) -> ErrorText:
 
 
 def _describe_rejection(
-    error: GrailError, rejection: Unsatisfied, reader: Reader, text: ErrorText
+    error: GrailError, rejection: Unsatisfied, reader: ErrorReader, text: ErrorText
 ) -> ErrorText:
     """The app's author gets the line and the advice on its code. A visitor gets neither."""
     if not reader.is_visitor:
@@ -227,7 +227,7 @@ def _describe_rejection(
     return ErrorText(_RULE_TITLE, f"{message}: {amounts}" if amounts else message, hint)
 
 
-def _describe_shortfall(error: GrailError, reader: Reader, text: ErrorText) -> ErrorText:
+def _describe_shortfall(error: GrailError, reader: ErrorReader, text: ErrorText) -> ErrorText:
     assert isinstance(error, InsufficientFunds)
     details = {**error.details, "token": error.token}
     if "unconfirmed" not in details:  # as for a position, or for the vault
@@ -257,7 +257,7 @@ def _describe_shortfall(error: GrailError, reader: Reader, text: ErrorText) -> E
     return ErrorText("Not done: insufficient funds", message, hint)
 
 
-def _describe_missed_limit(error: GrailError, reader: Reader, text: ErrorText) -> ErrorText:
+def _describe_missed_limit(error: GrailError, reader: ErrorReader, text: ErrorText) -> ErrorText:
     details = error.details
     if details.get("token") == "sats" and "direction" not in details:  # slippage would not help
         text = structs.replace(text, hint="check the fee and the sats on the new card, and send it")
@@ -276,14 +276,14 @@ def _describe_missed_limit(error: GrailError, reader: Reader, text: ErrorText) -
     return structs.replace(text, message=message)
 
 
-def _describe_deadline(error: GrailError, _reader: Reader, text: ErrorText) -> ErrorText:
+def _describe_deadline(error: GrailError, _reader: ErrorReader, text: ErrorText) -> ErrorText:
     if "psbt_deadline" not in error.details:
         return ErrorText("Not done: the deadline has passed", text.message, text.hint)
     message = f"It was valid until block {int(error.details['psbt_deadline']):,}."
     return ErrorText("Not done: the PSBT has expired", message, text.hint)
 
 
-def _describe_unfair_price(error: GrailError, reader: Reader, text: ErrorText) -> ErrorText:
+def _describe_unfair_price(error: GrailError, reader: ErrorReader, text: ErrorText) -> ErrorText:
     details = error.details
     if "fair_out" not in details:
         return text
@@ -295,7 +295,7 @@ def _describe_unfair_price(error: GrailError, reader: Reader, text: ErrorText) -
     return ErrorText("Not done: the price is very bad", message, text.hint)
 
 
-def _describe_no_route(error: GrailError, reader: Reader, text: ErrorText) -> ErrorText:
+def _describe_no_route(error: GrailError, reader: ErrorReader, text: ErrorText) -> ErrorText:
     details = error.details
     [size] = reader.format_details(details, "amount")
     other = reader.get_unit(details["other_token"]).symbol
@@ -306,61 +306,63 @@ def _describe_no_route(error: GrailError, reader: Reader, text: ErrorText) -> Er
     return ErrorText(text.title, f"No pool gives {trade} now.", hint)
 
 
-def _describe_needed_amount(error: GrailError, reader: Reader, text: ErrorText) -> ErrorText:
+def _describe_needed_amount(error: GrailError, reader: ErrorReader, text: ErrorText) -> ErrorText:
     symbol = reader.get_unit(error.details["token"]).symbol
     return structs.replace(text, hint=f"enter an amount of {symbol}")
 
 
-def _describe_small_peg_out(error: GrailError, reader: Reader, text: ErrorText) -> ErrorText:
+def _describe_small_peg_out(error: GrailError, reader: ErrorReader, text: ErrorText) -> ErrorText:
     fee = format_amount(int(error.details["fee"]))
     minimum = reader.format_amount(error.details["minimum"], "zkBTC")
     message = f"This amount is too small for the miners' fee of {fee}."
     return ErrorText(text.title, message, f"peg out {minimum} or more")
 
 
-def _describe_short_vault(error: GrailError, reader: Reader, text: ErrorText) -> ErrorText:
+def _describe_short_vault(error: GrailError, reader: ErrorReader, text: ErrorText) -> ErrorText:
     maximum = int(error.details["maximum"])
     message = f"A theft has left only {format_amount(maximum)} in the vault that backs zkBTC."
     hint = f"peg out {reader.format_amount(maximum, 'zkBTC')} instead" if maximum else text.hint
     return ErrorText(text.title, message, hint)
 
 
-def _describe_narrow_range(error: GrailError, _reader: Reader, text: ErrorText) -> ErrorText:
+def _describe_narrow_range(error: GrailError, _reader: ErrorReader, text: ErrorText) -> ErrorText:
     example = error.details.get("example")
     hint = f"widen the range, as in {example}" if example else "widen the range"
     return ErrorText(text.title, "The pool rounds both ends of this range to the same price.", hint)
 
 
-def _describe_missing_arguments(error: GrailError, _reader: Reader, text: ErrorText) -> ErrorText:
+def _describe_missing_arguments(
+    error: GrailError, _reader: ErrorReader, text: ErrorText
+) -> ErrorText:
     labels = ", ".join(map(format_field_label, error.details["names"].split()))
     hint = "fill in each field. If a list offers nothing, another action must create it first"
     return ErrorText(text.title, f"The form has no value for: {labels}.", hint)
 
 
-def _describe_unknown_wallet(_error: GrailError, reader: Reader, text: ErrorText) -> ErrorText:
+def _describe_unknown_wallet(_error: GrailError, reader: ErrorReader, text: ErrorText) -> ErrorText:
     if not reader.is_visitor:
         return text
     hint = "paste the receiver's address: they find it under Wallet, and then Fund"
     return ErrorText(text.title, f"{text.message}. Other visitors have only addresses.", hint)
 
 
-def _describe_reused_key(_error: GrailError, _reader: Reader, text: ErrorText) -> ErrorText:
+def _describe_reused_key(_error: GrailError, _reader: ErrorReader, text: ErrorText) -> ErrorText:
     message = "This form has already sent a call with other input. Nothing was paid now."
     hint = "check that call under Pending calls or Unanswered calls before you send another"
     return ErrorText(text.title, message, hint)
 
 
-def _describe_conflict(_error: GrailError, _reader: Reader, text: ErrorText) -> ErrorText:
+def _describe_conflict(_error: GrailError, _reader: ErrorReader, text: ErrorText) -> ErrorText:
     message = "Other calls or new blocks came first on every attempt."
     return ErrorText("Not done", message, text.hint, text.rule)
 
 
-def _describe_full_chain(_error: GrailError, reader: Reader, _text: ErrorText) -> ErrorText:
+def _describe_full_chain(_error: GrailError, reader: ErrorReader, _text: ErrorText) -> ErrorText:
     hint = reader.advise_waiting("send the unchanged form again: it pays only once")
     return ErrorText("Not done yet", "This call needs a new block first.", hint)
 
 
-def _describe_missing_quorum(error: GrailError, reader: Reader, text: ErrorText) -> ErrorText:
+def _describe_missing_quorum(error: GrailError, reader: ErrorReader, text: ErrorText) -> ErrorText:
     assert isinstance(error, QuorumNotReached)
     if error.rule == HALTED_RULE:
         advice = "tell the site's author" if reader.is_visitor else HALTED_HINT
@@ -375,7 +377,7 @@ def _describe_missing_quorum(error: GrailError, reader: Reader, text: ErrorText)
     return structs.replace(text, message="Too few of the network's operators can sign this now.")
 
 
-_DESCRIBERS: Final[Mapping[str, Callable[[GrailError, Reader, ErrorText], ErrorText]]] = {
+_DESCRIBERS: Final[Mapping[str, Callable[[GrailError, ErrorReader, ErrorText], ErrorText]]] = {
     "insufficient_funds": _describe_shortfall,
     "limit_missed": _describe_missed_limit,
     "deadline_passed": _describe_deadline,
@@ -409,7 +411,7 @@ _WARNINGS: Final = {
 }
 
 
-def describe_warning(warning: Warning, reader: Reader) -> str:
+def describe_warning(warning: Warning, reader: ErrorReader) -> str:
     """Return a warning's text. One without a code keeps its own message."""
     details = vars(warning).get("details", {})
     if template := _WARNINGS.get(details.get("code")):

@@ -28,7 +28,7 @@ from grail.protocol.keystore.passkey import (
 )
 from grail.types import XOnlyKey
 from grail.web.server import Page
-from grail.web.site import Action, PageRequest, PageResponse, View, render_section
+from grail.web.site import PageAction, PageRequest, PageResponse, PageView, render_section
 
 TIMEOUT_SECONDS: Final = 300.0
 """Number of seconds that a call waits for a passkey."""
@@ -128,7 +128,7 @@ class PasskeyPage:
 
         with Portal() as portal:
             page = self._open_page(
-                portal, View("/", render_prompt_page), Action("/passkey", accept_response)
+                portal, PageView("/", render_prompt_page), PageAction("/passkey", accept_response)
             )
             try:
                 if not self._ended.wait(self._seconds) or not responses:
@@ -144,7 +144,7 @@ class PasskeyPage:
         if self._cancelled:
             raise Unavailable("this call was cancelled", hint="start it again if you still want it")
 
-    def _open_page(self, portal: Portal, view: View, action: Action) -> Page:
+    def _open_page(self, portal: Portal, view: PageView, action: PageAction) -> Page:
         # This view and this action use no session, so a stand-in for the network is enough.
         stub_network: Any = SimpleNamespace(name="Grail", portal=portal, session=None)
         deadline = time.monotonic() + CLOSING_SECONDS

@@ -28,7 +28,16 @@ from grail.web import site
 from grail.web.api import MOST_SENT, PREFIX, Endpoint, JsonApi, Stream, make_error_response
 from grail.web.error_texts import NETWORK_DOWN
 from grail.web.openapi import build_openapi_document
-from grail.web.site import Action, Network, PageRequest, PageResponse, View, content, failed, framed
+from grail.web.site import (
+    PageAction,
+    PageConnection,
+    PageRequest,
+    PageResponse,
+    PageView,
+    content,
+    failed,
+    framed,
+)
 
 STYLE_SHEETS = ("page.css", "forms.css", "views.css", "metrics.css", "liquidity.css")
 """The files that are served together as `page.css`."""
@@ -46,7 +55,7 @@ leaves processor time for the network's own work."""
 STYLE_HASH = f"'sha256-{base64.b64encode(hashlib.sha256(CUT.encode()).digest()).decode()}'"
 """The hash that the content security policy needs to allow the only `style` attribute."""
 
-Open = Callable[[], Network]
+Open = Callable[[], PageConnection]
 """A function that returns the connection to the network. It raises `GrailError` if there is
 none."""
 
@@ -61,8 +70,8 @@ class SiteApp:
     def __init__(
         self,
         network: Open,
-        views: Sequence[View],
-        actions: Sequence[Action | Endpoint | Stream],
+        views: Sequence[PageView],
+        actions: Sequence[PageAction | Endpoint | Stream],
         stop_event: threading.Event,
         *,
         has_token: bool,
@@ -75,8 +84,8 @@ class SiteApp:
         self._name = "Grail"
         self._network_id = ""
         self._views = views
-        self._actions = [route for route in actions if isinstance(route, Action)]
-        self._api = [route for route in actions if not isinstance(route, Action)]
+        self._actions = [route for route in actions if isinstance(route, PageAction)]
+        self._api = [route for route in actions if not isinstance(route, PageAction)]
         self._tabs = anyio.CapacityLimiter(TABS)
         self._ended = stop_event
         self._root_slashes = 2 if has_token else 1
@@ -116,7 +125,7 @@ class SiteApp:
         page = failed(InvalidInput("this page has no such view"))
         return self._make_html_response(page, request, 404, live=False)
 
-    async def _handle_view(self, view: View, request: Request) -> Response:
+    async def _handle_view(self, view: PageView, request: Request) -> Response:
         if "text/event-stream" in request.headers.get("accept", ""):
             return StreamingResponse(
                 self._stream_updates(view, request), media_type="text/event-stream"
@@ -143,7 +152,7 @@ class SiteApp:
         )
         return Response(text, status, media_type="text/html")
 
-    def _render_view(self, view: View, request: Request) -> tuple[int, PageResponse | str]:
+    def _render_view(self, view: PageView, request: Request) -> tuple[int, PageResponse | str]:
         """The HTTP status and the view's content. If the view fails, the content is the error."""
         try:
             return 200, self._call_handler(view.make, request, request.query_params)
@@ -173,7 +182,7 @@ class SiteApp:
 
         return net.portal.call(run_handler)
 
-    async def _stream_updates(self, view: View, request: Request) -> AsyncIterator[str]:
+    async def _stream_updates(self, view: PageView, request: Request) -> AsyncIterator[str]:
         """The view's sections as server-sent events, one after each change."""
         last_html = ""
         while not self._ended.is_set():
@@ -193,7 +202,7 @@ class SiteApp:
                 self._ended.wait, pause, abandon_on_cancel=True, limiter=self._tabs
             )
 
-    async def _handle_action(self, action: Action, request: Request) -> Response:
+    async def _handle_action(self, action: PageAction, request: Request) -> Response:
         """Handle a POST request. Errors are returned as a page, or as JSON to a script."""
         is_json = request.headers.get("content-type", "").startswith("application/json")
         try:

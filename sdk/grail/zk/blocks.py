@@ -118,7 +118,7 @@ class Template:
         return serialize_shifted
 
 
-class Block(NamedTuple):
+class TemplateInstance(NamedTuple):
     """A template in a circuit, where its wire w is the wire w + `shift`.
 
     `first` is the index of its first constraint, and `after` counts the single ones before it.
@@ -143,14 +143,14 @@ class Constraints(Sequence[Constraint]):
 
     def __init__(self) -> None:
         self.single: list[Constraint] = []
-        self.blocks: list[Block] = []
+        self.blocks: list[TemplateInstance] = []
         self.in_blocks = 0
         self.terms = 0
-        self._read: tuple[Block | None, list[Constraint]] = None, []
+        self._read: tuple[TemplateInstance | None, list[Constraint]] = None, []
 
     def add_block(self, template: Template, shift: int) -> None:
         """Add the constraints of a template."""
-        self.blocks.append(Block(template, shift, len(self), len(self.single)))
+        self.blocks.append(TemplateInstance(template, shift, len(self), len(self.single)))
         self.in_blocks += len(template.rows)
         self.terms += template.terms
 
@@ -169,7 +169,7 @@ class Constraints(Sequence[Constraint]):
                 sizes[-1] += TERM_BYTES * block.template.terms
         return [*accumulate(sizes, initial=0)]
 
-    def runs(self) -> Iterator[tuple[slice, Block | None]]:
+    def runs(self) -> Iterator[tuple[slice, TemplateInstance | None]]:
         """Yield each block with the part of `single` before it, and at last the rest with None."""
         start = 0
         for block in self.blocks:
@@ -183,7 +183,7 @@ class Constraints(Sequence[Constraint]):
             return index
         return block.after + max(0, index - block.first - len(block.template.rows))
 
-    def _find_preceding_block(self, index: int) -> Block | None:
+    def _find_preceding_block(self, index: int) -> TemplateInstance | None:
         """Return the last block that starts at or before a constraint."""
         position = bisect_right(self.blocks, index, key=lambda block: block.first)
         return self.blocks[position - 1] if position else None
@@ -230,7 +230,7 @@ class R1csFile:
         self.head = encode_r1cs_head(*self._counts, constraints.size)
         self.tail = encode_r1cs_tail(n_wires)
 
-    def runs(self) -> Iterator[tuple[list[bytes], Block | None]]:
+    def runs(self) -> Iterator[tuple[list[bytes], TemplateInstance | None]]:
         """Like `Constraints.iter_segments`, with the single constraints' serialized sums."""
         for singles, block in self._constraints.runs():
             yield self._sums[3 * singles.start : 3 * singles.stop], block
@@ -251,7 +251,9 @@ class R1csFile:
         head = encode_r1cs_head(*self._counts, sum(map(len, body)))
         return b"".join([head, *body, self.tail])
 
-    def _iter_body_chunks(self, serialize_block: Callable[[Block], bytes]) -> Iterable[bytes]:
+    def _iter_body_chunks(
+        self, serialize_block: Callable[[TemplateInstance], bytes]
+    ) -> Iterable[bytes]:
         for sums, block in self.runs():
             yield b"".join(sums)
             if block is not None:

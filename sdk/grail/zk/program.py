@@ -116,7 +116,7 @@ class Routine:
         return number.to_bytes(OPERATION.size * self.length, "little")
 
 
-class Call(NamedTuple):
+class RoutineCall(NamedTuple):
     """The operations of a routine, as they stand in a program from `start` on.
 
     `distances` tells for each input of the routine how far before `start` its value is computed.
@@ -156,7 +156,7 @@ class Program:
         self.numbers: dict[int, int] = {0: _UNUSED}
         self.codes = bytearray()
         self.operands: list[int] = []  # three for each operation
-        self.calls: list[Call] = []
+        self.calls: list[RoutineCall] = []
         self.length = 0
         self._called: set[Routine] = set()
         self._bit_numbers: list[int] = []
@@ -233,7 +233,9 @@ class Program:
             new_constants = filterfalse(self.constants.__contains__, routine.constants)
             self.constants.update(zip(new_constants, self._lowest, strict=False))
         start = self.length
-        self.calls.append(Call(routine, tuple([start - r for r in inputs]), start, len(self.codes)))
+        self.calls.append(
+            RoutineCall(routine, tuple([start - r for r in inputs]), start, len(self.codes))
+        )
         self.length += routine.length
         return start
 
@@ -266,7 +268,7 @@ class Program:
         """Return the program's GWP1 bytes. The value of wire i is in the register `wires[i]`."""
         return b"".join(ProgramFile(self, wires))
 
-    def runs(self) -> Iterator[tuple[slice, Call | None]]:
+    def runs(self) -> Iterator[tuple[slice, RoutineCall | None]]:
         """Yield each call with the part of `codes` before it, and at last the rest with None."""
         start = 0
         for call in self.calls:
@@ -299,7 +301,7 @@ class ProgramFile:
         self.wires = _renumber_registers(wires, first, self._negative_registers)
         self._linked_calls: dict[tuple[Routine, tuple[int, ...]], int] = {}
 
-    def placed(self, call: Call) -> int:
+    def placed(self, call: RoutineCall) -> int:
         """Return `Routine.placed` for a call, cached: most calls share a result."""
         if (key := (call.routine, call.distances)) not in self._linked_calls:
             registers = map(self.program.constants.__getitem__, call.routine.constants)

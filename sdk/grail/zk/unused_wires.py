@@ -6,13 +6,13 @@ from collections import Counter, defaultdict
 from collections.abc import Collection
 from itertools import chain
 
-from grail.zk.blocks import Block
+from grail.zk.blocks import TemplateInstance
 from grail.zk.r1cs import ONE, Constraint
 
 
 def find_restricted_wires(
-    rows: list[Constraint], blocks: list[Block], input_wires: Collection[int]
-) -> tuple[set[int], list[Block]]:
+    rows: list[Constraint], blocks: list[TemplateInstance], input_wires: Collection[int]
+) -> tuple[set[int], list[TemplateInstance]]:
     """Return the wires and the blocks of constraints that no free choice can satisfy.
 
     A constraint is dropped if it can always be solved for a wire that is not `input_wires`, and

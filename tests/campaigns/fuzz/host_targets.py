@@ -21,7 +21,7 @@ from grail.node.node import Node
 from grail.protocol.requests.frames import KINDS, Frame, Reply
 from grail.quorum.transport import Host, HttpTransport
 from grail_host.chain.finisher import Finisher
-from grail_host.chain.follower import Follower
+from grail_host.chain.follower import HeaderFollower
 from grail_host.chain.prechecks import Prechecks
 from grail_host.runtime.enclave_client import EnclaveClient
 from grail_host.runtime.peers import Peers
@@ -58,7 +58,7 @@ def _served() -> tuple[asyncio.AbstractEventLoop, Callable[..., Awaitable[None]]
     fake = FakeNode(world)
     node = Node("http://127.0.0.1:1", cookie, transport=httpx.MockTransport(fake.handle))
     link = Direct()
-    follower = Follower(node, link)
+    follower = HeaderFollower(node, link)
     finisher = Finisher(node, link, world.network, Peers([]), grace_seconds=3_600)
     # A clock that leaps: nobody waits for a turn.
     turns = TurnQueues(itertools.count(0, 60).__next__)

@@ -16,7 +16,7 @@ from grail.bitcoin.tx import Tx
 from grail.errors import NodeError, QuorumNotReached, Refused
 from grail.protocol.requests.signing_job import SigningJob
 from grail.protocol.rounds.messages import Scope, Vote
-from grail.quorum.asking import Limits, Operators
+from grail.quorum.asking import Operators, QuorumLimits
 from grail.quorum.coordinator import Coordinator
 from simulation.book import Entry, book
 from simulation.ground import Ground
@@ -26,7 +26,7 @@ from simulation.schedule import Ask
 from simulation.station import job_of
 from simulation.unsafe import Unsafe
 
-LIMITS = Limits(answer=5, opener=3, straggler=1, tries=3, base=0.2, cap=10)
+LIMITS = QuorumLimits(answer=5, opener=3, straggler=1, tries=3, base=0.2, cap=10)
 
 SIGNED, TAKEN, OUTBID, DEAD, VANISHED, REFUSED, RUNNING = (
     "signed",

@@ -12,7 +12,7 @@ from random import Random
 
 from grail.bitcoin.tx import Tx
 from grail.errors import NodeError
-from grail.node.node import NOT_FOUND, Coin, MempoolEntry, MempoolInfo, Node
+from grail.node.node import NOT_FOUND, MempoolEntry, MempoolInfo, Node, UnspentOutput
 from grail.types import BlockHash, OutPoint, Sats, Txid
 from simulation.schedule import Schedule
 
@@ -120,12 +120,14 @@ class HostNode(Node):
         known = self._mempool.spenders
         return {outpoint: known[outpoint].txid for outpoint in outpoints if outpoint in known}
 
-    async def gettxout(self, outpoint: OutPoint, *, mempool: bool = True) -> Coin | None:
+    async def gettxout(self, outpoint: OutPoint, *, mempool: bool = True) -> UnspentOutput | None:
         known, confirmed = self._mempool, self._mempool.unspent(outpoint)
         there = known.exists(outpoint) and outpoint not in known.spenders if mempool else confirmed
-        return Coin(outpoint, Sats(0), b"", int(confirmed), coinbase=False) if there else None
+        return (
+            UnspentOutput(outpoint, Sats(0), b"", int(confirmed), coinbase=False) if there else None
+        )
 
-    async def gettxouts(self, outpoints: Sequence[OutPoint]) -> list[Coin | None]:
+    async def gettxouts(self, outpoints: Sequence[OutPoint]) -> list[UnspentOutput | None]:
         return [await self.gettxout(outpoint) for outpoint in outpoints]
 
     async def getrawtransaction(self, txid: Txid, _block: BlockHash | None = None) -> bytes:

@@ -12,7 +12,7 @@ import pytest
 from grail.connection.connection import Connection
 from grail.display import Html
 from grail.web.server import Page
-from grail.web.site import PageRequest, PageResponse, View, render_section
+from grail.web.site import PageRequest, PageResponse, PageView, render_section
 
 pytestmark = pytest.mark.ext
 
@@ -42,7 +42,7 @@ async def injected(_visit: PageRequest) -> PageResponse:
 
 
 def test_W11_injected_markup_runs_no_script(net: Connection, tmp_path: Path) -> None:
-    page = Page(lambda: net, views=[View("/", injected)])
+    page = Page(lambda: net, views=[PageView("/", injected)])
     try:
         shown = dom(page.url, tmp_path)
         assert "there" in shown

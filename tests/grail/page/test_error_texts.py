@@ -9,7 +9,7 @@ from scenarios.public_world import VisitorClient, deploy_apps
 
 import grail
 from grail.errors import InsufficientFunds, NodeError, Unavailable
-from grail.web.error_texts import ONLY_AUTHOR_MINES, Reader, describe_error
+from grail.web.error_texts import ONLY_AUTHOR_MINES, ErrorReader, describe_error
 from grail.web.hints import select_page_hint
 
 IN_BTC = {"Grail-Display": "BTC"}
@@ -101,16 +101,16 @@ def test_a_visitors_wallet_has_no_sats_of_zkbtc_beside_btc(visitor):
 
 def test_a_visitor_is_not_told_to_start_the_network(net):
     stopped = Unavailable("not running", hint="grail devnet start --name x resumes it")
-    assert "grail" not in str(describe_error(stopped, Reader(is_visitor=True)))
-    assert "grail devnet start" in describe_error(stopped, Reader(is_visitor=False)).hint
+    assert "grail" not in str(describe_error(stopped, ErrorReader(is_visitor=True)))
+    assert "grail devnet start" in describe_error(stopped, ErrorReader(is_visitor=False)).hint
     failure = NodeError("127.0.0.1:18443 rejects the call", hint="see debug.log")
-    assert "127.0.0.1" not in str(describe_error(failure, Reader(True, net.session.labels)))
+    assert "127.0.0.1" not in str(describe_error(failure, ErrorReader(True, net.session.labels)))
 
 
 def test_only_a_visitor_on_regtest_is_told_who_mines():
-    assert ONLY_AUTHOR_MINES in Reader(True, is_regtest=True).advise_waiting("try again")
-    assert ONLY_AUTHOR_MINES not in Reader(True).advise_waiting("try again")
-    assert ONLY_AUTHOR_MINES not in Reader(False, is_regtest=True).advise_waiting("try again")
+    assert ONLY_AUTHOR_MINES in ErrorReader(True, is_regtest=True).advise_waiting("try again")
+    assert ONLY_AUTHOR_MINES not in ErrorReader(True).advise_waiting("try again")
+    assert ONLY_AUTHOR_MINES not in ErrorReader(False, is_regtest=True).advise_waiting("try again")
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ import grail
 from grail.errors import InvalidInput
 from grail.quorum.readiness import HALTED_REASON, HALTED_RULE
 from grail.quorum.report import REFUSED, SILENT, Report
-from grail.web.error_texts import Reader, describe_error
+from grail.web.error_texts import ErrorReader, describe_error
 
 
 def test_halted_operators_are_not_said_to_sign_or_to_have_stopped_a_theft():
@@ -47,5 +47,5 @@ def test_a_retry_is_called_useless_only_if_the_halted_operators_block_a_quorum(
         answer = (REFUSED, f"{HALTED_RULE}: alarm") if operator < halted_count else (SILENT, "down")
         report.add("voted", operator, *answer, seconds=0)
     error = report.failure("voted", good=0, quorum=3)
-    text = describe_error(error, Reader(is_visitor=False))
+    text = describe_error(error, ErrorReader(is_visitor=False))
     assert (HALTED_REASON in text.message) is is_hopeless

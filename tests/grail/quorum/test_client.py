@@ -39,12 +39,12 @@ from grail.protocol.requests.key_frames import Offer, dealing_digest, read_offer
 from grail.protocol.requests.roster import scope
 from grail.protocol.requests.signing_job import SigningJob
 from grail.protocol.rounds.messages import LockName, Promised, Refusal, Scope, Told, Vote
-from grail.quorum.asking import Limits, Slow
+from grail.quorum.asking import QuorumLimits, Slow
 from grail.quorum.client import Collected, collect
 from grail.types import OutPoint, Txid
 from grail.wallet.account import Account
 
-QUICK = Limits(answer=2, opener=1, straggler=0.2, base=0.01, cap=0.1)
+QUICK = QuorumLimits(answer=2, opener=1, straggler=0.2, base=0.01, cap=0.1)
 
 
 @pytest.fixture(scope="module")

@@ -120,7 +120,7 @@ def write(old="", new=""):
 def deploy(app):
     """Deploy as a new process does. Returns its warnings or error, and the slow checks that have run."""
     slow_checks = [
-        (pooled_compiler, "Survey"),
+        (pooled_compiler, "LimitSurvey"),
         (ignored_code, "find_departures"),
         (pitfalls, "find_exact_refunds"),
     ]

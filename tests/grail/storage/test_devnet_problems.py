@@ -16,7 +16,7 @@ from grail.errors import Unavailable
 from grail.storage import network_file
 from grail.storage.devnet_problems import NODE_PROCESS, find_outage
 from grail.storage.network_file import ENDED, FILE, NetworkFile, get_network_folder, start_time
-from grail_devnet.network.state import Claim
+from grail_devnet.network.state import FolderClaim
 
 
 @pytest.fixture
@@ -24,7 +24,7 @@ def file(monkeypatch):
     """The file of a devnet that has this process as its daemon, and no other processes."""
     with tempfile.TemporaryDirectory() as state:  # a socket's path must be short
         monkeypatch.setenv("XDG_STATE_HOME", state)
-        claim = Claim.take(get_network_folder("lab"), daemon=True)
+        claim = FolderClaim.take(get_network_folder("lab"), daemon=True)
         path = claim.folder.path
         manager = os.getpid(), start_time(os.getpid())
         file = NetworkFile("lab", path, "regtest", "", path / "c", path / "c", (), manager, "t")

@@ -17,7 +17,7 @@ from grail.protocol.requests.frames import Frame, Reply
 from grail.protocol.roster.heartbeat import Equivocation, Heartbeat
 from grail.protocol.roster.shown import RosterShown, Sight
 from grail.protocol.roster.state import Seat
-from grail.quorum.asking import Limits
+from grail.quorum.asking import QuorumLimits
 from grail.views.roster_picture import LOOKS, NetworkGraph
 from grail.views.roster_view import (
     Member,
@@ -178,7 +178,7 @@ def test_R6_nobody_is_called_guilty_on_a_hosts_word() -> None:
         network=SimpleNamespace(id=GROUND.network),
         configuration=SimpleNamespace(digest=GROUND.configuration),
         ledger=SimpleNamespace(record=SimpleNamespace(rosters=[STATE.roster])),
-        limits=Limits(answer=0.05),
+        limits=QuorumLimits(answer=0.05),
     )
     view = asyncio.run(roster_view(session))
     assert [each.guilty for each in view.members] == [False] * 4

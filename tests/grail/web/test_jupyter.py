@@ -19,7 +19,7 @@ from grail.calls.sync_calls import Portal
 from grail.web import jupyter
 from grail.web.jupyter_extension import MAX_STREAMS
 from grail.web.server import Page
-from grail.web.site import Action, PageResponse, View
+from grail.web.site import PageAction, PageResponse, PageView
 
 LOGIN = {"Authorization": f"token {jupyter_lab.TOKEN}"}
 
@@ -47,7 +47,7 @@ def hub():
             return {}
 
         def opened():
-            page = Page(lambda: net, [View("/", front)], [Action("/pay", pay)])
+            page = Page(lambda: net, [PageView("/", front)], [PageAction("/pay", pay)])
             stack.callback(page.close)
             return page, re.search(r'<iframe src="([^"]*)', page._repr_html_())[1]
 

@@ -18,7 +18,7 @@ from grail.errors import InvalidInput, Unavailable
 from grail.page.views import VIEWS
 from grail.web.listener import _reserve_ipv6_port, bind_sockets
 from grail.web.server import Page
-from grail.web.site import Action, PageRequest, PageResponse, View, render_section
+from grail.web.site import PageAction, PageRequest, PageResponse, PageView, render_section
 
 SENT: list[Mapping[str, Any]] = []
 
@@ -39,8 +39,8 @@ async def save(visit: PageRequest) -> str | Mapping[str, Any]:
 @pytest.fixture
 def page(net: Connection) -> Iterator[Page]:
     SENT.clear()
-    views = [View("/hello", hello, menu="Hello", seconds=0.1)]
-    page = Page(lambda: net, views=views, actions=[Action("/save/{name}", save)])
+    views = [PageView("/hello", hello, menu="Hello", seconds=0.1)]
+    page = Page(lambda: net, views=views, actions=[PageAction("/save/{name}", save)])
     yield page
     page.close()
 

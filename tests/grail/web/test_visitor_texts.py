@@ -12,7 +12,7 @@ import pytest
 import grail
 from grail import errors
 from grail.errors import InvalidInput
-from grail.web.error_texts import Reader, describe_error, describe_warning
+from grail.web.error_texts import ErrorReader, describe_error, describe_warning
 from grail.web.hints import omit_code
 
 FOLDERS = "apps client contract/datatypes/abi draft page payments quorum user_input wallet web"
@@ -60,7 +60,7 @@ def list_hints(nodes):
 
 
 def show(message, hint=""):
-    return describe_error(InvalidInput(message, hint=hint), Reader(True, Labels()))
+    return describe_error(InvalidInput(message, hint=hint), ErrorReader(True, Labels()))
 
 
 def find_code(texts):
@@ -87,7 +87,9 @@ def test_no_message_has_code(nodes):
 def test_no_warning_has_code(nodes):
     messages = list_first_arguments(nodes, lambda name: name.endswith("Warning"))
     assert find_code(messages)
-    assert find_code(describe_warning(UserWarning(text), Reader(True)) for text in messages) == []
+    assert (
+        find_code(describe_warning(UserWarning(text), ErrorReader(True)) for text in messages) == []
+    )
 
 
 @pytest.mark.parametrize(
@@ -106,5 +108,5 @@ def test_only_the_clauses_with_code_are_omitted(message, shown):
 def test_a_source_line_is_only_for_the_author_and_not_in_the_message(location):
     error = InvalidInput(f"{location}: too little for a share")
     for is_visitor, source in ((True, ""), (False, location)):
-        text = describe_error(error, Reader(is_visitor, Labels()))
+        text = describe_error(error, ErrorReader(is_visitor, Labels()))
         assert (text.message, text.source) == ("too little for a share", source)

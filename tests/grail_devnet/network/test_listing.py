@@ -15,7 +15,7 @@ from grail.storage.network_file import (
     start_time,
 )
 from grail.storage.private_files import ensure_private_folder
-from grail_devnet.network.state import Claim, StateFolder
+from grail_devnet.network.state import FolderClaim, StateFolder
 
 
 @pytest.fixture(autouse=True)
@@ -38,7 +38,7 @@ def test_no_devnet_is_no_error():
 
 def test_each_devnet_is_listed_with_its_state(request):
     for name in ("running", "starting"):
-        request.addfinalizer(Claim.take(get_network_folder(name)).release)
+        request.addfinalizer(FolderClaim.take(get_network_folder(name)).release)
     write_devnet("running", (os.getpid(), start_time(os.getpid())))
     write_devnet("dead")
     write_devnet("remote", ELSEWHERE)

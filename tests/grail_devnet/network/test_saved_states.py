@@ -13,7 +13,7 @@ from grail.errors import DecodeError, InvalidInput, Unavailable
 from grail.storage.network_file import ENDED, FILE, NetworkFile
 from grail.storage.store import SHARED_LINK, DiskStore
 from grail_devnet.network import saved_states
-from grail_devnet.network.state import FUNDED_DIR, Claim
+from grail_devnet.network.state import FUNDED_DIR, FolderClaim
 
 
 @pytest.fixture
@@ -64,7 +64,7 @@ def test_a_dead_network_with_wallets_becomes_a_state_and_no_other_does(network: 
     assert saved_states.set_aside(network / "none") == ""
     (network / "wallets").mkdir(mode=0o700)
     (network / "wallets" / "alice.json").write_text('{"keys": []}')
-    running = Claim.take(network, keep=True)
+    running = FolderClaim.take(network, keep=True)
     assert saved_states.set_aside(network) == ""
     running.release()
     said = saved_states.set_aside(network)

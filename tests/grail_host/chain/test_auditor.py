@@ -29,7 +29,7 @@ from grail_host.host import OperatorHost
 from grail_host.runtime.peers import Peers
 from grail_host.storage.app_store import AppStore
 from grail_host.storage.file_store import FileStore
-from grail_host.storage.journal import Journal
+from grail_host.storage.journal import CommitJournal
 
 SWAPS = 20
 
@@ -256,7 +256,7 @@ def test_G13_a_restarted_host_audits_with_the_bundles_in_its_store(
                 Peers([]),
                 "",
                 finish_after=60,
-                journal=Journal(),
+                journal=CommitJournal(),
                 files=FileStore(AppStore(tmp_path / "apps")),
             )
             host.auditor = restarted.service.auditor

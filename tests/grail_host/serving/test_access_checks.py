@@ -8,7 +8,7 @@ import httpx
 import pytest
 from starlette.types import Message
 
-from grail_host.serving.access_checks import AccessMiddleware
+from grail_host.serving.access_checks import HostAccessMiddleware
 from grail_host.serving.api import HostEndpoint
 from grail_host.serving.application import create_asgi_app
 
@@ -84,7 +84,7 @@ def test_D1_two_names_at_once_are_refused():
 
         both = [(b"host", b"127.0.0.1"), (b"host", b"evil.example")]
         scope = {"type": "http", "method": "GET", "path": "/read", "headers": both}
-        await AccessMiddleware(APP, port=PORT, token=TOKEN)(scope, receive, send)
+        await HostAccessMiddleware(APP, port=PORT, token=TOKEN)(scope, receive, send)
 
     asyncio.run(run())
     assert sent[0]["status"] == 421
@@ -100,7 +100,9 @@ def test_D1_websockets_are_closed_at_once():
         async def send(message: Message) -> None:
             sent.append(message)
 
-        await AccessMiddleware(APP, port=PORT, token=TOKEN)({"type": "websocket"}, receive, send)
+        await HostAccessMiddleware(APP, port=PORT, token=TOKEN)(
+            {"type": "websocket"}, receive, send
+        )
 
     asyncio.run(run())
     assert sent == [{"type": "websocket.close", "code": 1008}]

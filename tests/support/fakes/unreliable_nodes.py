@@ -22,7 +22,7 @@ from grail_devnet.local.node.bitcoin import Bitcoin
 from grail_devnet.local.node.relay import Accepted, Relay
 from grail_devnet.local.node.rules import Rejected
 from grail_devnet.local.node.transport import MemoryNodeTransport, NodeHere
-from grail_devnet.local.operators import Operator
+from grail_devnet.local.operators import LocalOperator
 
 JUDGE = Relay.judge
 
@@ -95,7 +95,7 @@ class Nodes:
     def __enter__(self) -> Self:
         operators, start = self._operators, self._operators.start_host
 
-        async def start_host(operator: Operator) -> None:
+        async def start_host(operator: LocalOperator) -> None:
             own: Any = self.hosts[list(operators).index(operator)]
             with patch.object(operators, "_node", NodeHere(own)):
                 await start(operator)

@@ -25,7 +25,7 @@ from grail_host.chain.app_copier import AppCopier
 from grail_host.chain.auditor import Auditor
 from grail_host.chain.confirmed_apps import ConfirmedApps
 from grail_host.chain.finisher import Finisher
-from grail_host.chain.follower import Follower
+from grail_host.chain.follower import HeaderFollower
 from grail_host.chain.needed_bundles import NeededBundles
 from grail_host.chain.prechecks import Prechecks
 from grail_host.runtime.enclave_client import EnclaveClient, SocketClient
@@ -188,7 +188,7 @@ class Running:
     app: Starlette
     enclave: Enclave
     node: FakeNode
-    follower: Follower
+    follower: HeaderFollower
     finisher: Finisher
     link: EnclaveClient
     socket: Path
@@ -242,7 +242,7 @@ async def running(
     enclave, fake = enclave or world.enclave(), FakeNode(world)
     node, socket = fake.client(folder), folder / "e.sock"
     link = SocketClient(socket, seconds=5)
-    follower = Follower(node, link)
+    follower = HeaderFollower(node, link)
     others = Peers(peers, connect)
     finisher = Finisher(node, link, world.network, others, grace_seconds=0.01, journal=journal)
     auditor = Auditor(node, link, part_pause=0)

@@ -15,8 +15,8 @@ from grail.bitcoin.tx import Tx
 from grail.codec import compact_size
 from grail.errors import InvalidInput
 from grail.types import Txid
-from grail_devnet.local.node.blocks import NULL, Block, wtxid
-from grail_devnet.local.node.chain import Chain
+from grail_devnet.local.node.blocks import NULL, LocalBlock, wtxid
+from grail_devnet.local.node.chain import LocalChain
 from grail_devnet.local.node.mempool import Mempool
 
 
@@ -30,7 +30,7 @@ def work(height: int) -> str:
     return f"{2 * height + 2:064x}"
 
 
-def header(chain: Chain, block: Block) -> dict[str, Any]:
+def header(chain: LocalChain, block: LocalBlock) -> dict[str, Any]:
     """Return the answer of `getblockheader`."""
     on_best_chain = chain.holds(block)
     fields = {
@@ -49,21 +49,21 @@ def header(chain: Chain, block: Block) -> dict[str, Any]:
     return fields
 
 
-def raw_block(block: Block) -> bytes:
+def raw_block(block: LocalBlock) -> bytes:
     """Return a block's bytes."""
     return b"".join(
         (block.header, compact_size(len(block.txs)), *(tx.serialize() for tx in block.txs))
     )
 
 
-def whole_block(chain: Chain, block: Block, *, decoded: bool) -> dict[str, Any]:
+def whole_block(chain: LocalChain, block: LocalBlock, *, decoded: bool) -> dict[str, Any]:
     """Return the answer of `getblock`, with txids or with decoded transactions."""
     txs = _decode_block_txs(block) if decoded else list(map(str, block.txids))
     return header(chain, block) | {"tx": txs}
 
 
 @lru_cache(maxsize=256)  # when a test undoes its steps, all hosts read these blocks again
-def _decode_block_txs(block: Block) -> list[dict[str, Any]]:
+def _decode_block_txs(block: LocalBlock) -> list[dict[str, Any]]:
     return list(map(transaction, block.txs))
 
 

@@ -36,7 +36,7 @@ _HEADER = struct.Struct("<I32s32sIII")
 
 
 @dataclass(frozen=True, slots=True)
-class Coin:
+class LocalCoin:
     """An unspent output, with the height of its block."""
 
     output: TxOut
@@ -45,7 +45,7 @@ class Coin:
 
 
 @dataclass(slots=True, eq=False)  # not frozen, since that would double the time to create a block
-class Block:
+class LocalBlock:
     """A block. It never changes, so that copies of a chain can share it.
 
     - `time`: in seconds since 1970.
@@ -66,7 +66,7 @@ class Block:
     number: Final[int]
     txids: Final[tuple[Txid, ...]] = field(repr=False)
     stored: Final[tuple[Tx, ...]] = field(repr=False)
-    spent: Final[tuple[tuple[Coin, ...], ...]] = field(repr=False)
+    spent: Final[tuple[tuple[LocalCoin, ...], ...]] = field(repr=False)
 
     @property
     def txs(self) -> tuple[Tx, ...]:
@@ -79,7 +79,7 @@ class Block:
         return BlockHash(self.header[4:36])
 
 
-def genesis() -> Block:
+def genesis() -> LocalBlock:
     """Return the first block of regtest."""
     raw_coinbase = bytes.fromhex(
         "01000000010000000000000000000000000000000000000000000000000000000000000000ffffffff4d04ffff"
@@ -91,7 +91,7 @@ def genesis() -> Block:
     tx = Tx.parse(raw_coinbase)
     time = 1_296_688_602
     header = _HEADER.pack(1, bytes(32), tx.txid, time, _BITS, 2)
-    return Block(header, REGTEST.genesis_hash, 0, time, time, 0, (tx.txid,), (tx,), ())
+    return LocalBlock(header, REGTEST.genesis_hash, 0, time, time, 0, (tx.txid,), (tx,), ())
 
 
 def subsidy(height: int) -> int:
@@ -139,7 +139,7 @@ def _compute_coinbase_txid(height: int, script_sig: bytes, raw_outputs: bytes) -
     return hash256(_COINBASE_PREFIXES[len(script_sig)] + script_sig + raw_outputs + locktime)
 
 
-def block_times(before: Sequence[Block], nows: Iterable[int]) -> tuple[list[int], list[int]]:
+def block_times(before: Sequence[LocalBlock], nows: Iterable[int]) -> tuple[list[int], list[int]]:
     """Return the times and the median times of the blocks that follow the chain `before`.
 
     `nows` has the clock's time for each block. A block gets a later time if the median demands it.

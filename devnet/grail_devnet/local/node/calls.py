@@ -12,7 +12,7 @@ from grail.types import BlockHash, OutPoint, Txid
 from grail_devnet.local.node import answers
 from grail_devnet.local.node.answers import btc
 from grail_devnet.local.node.bitcoin import Bitcoin
-from grail_devnet.local.node.blocks import Block, wtxid
+from grail_devnet.local.node.blocks import LocalBlock, wtxid
 from grail_devnet.local.node.mempool import MIN_RATE
 from grail_devnet.local.node.params import (
     CallError,
@@ -107,7 +107,7 @@ class Calls:
         """Undo `invalidateblock`."""
         self._state.reconsider(self._get_block(blockhash).hash)
 
-    def _get_block(self, hash_hex: str) -> Block:
+    def _get_block(self, hash_hex: str) -> LocalBlock:
         block = self._chain.known.get(BlockHash(parse_hash(hash_hex)))
         if block is None:
             raise CallError(-5, "Block not found")

@@ -11,8 +11,8 @@ from grail.bitcoin.spv import is_coinbase
 from grail.bitcoin.tx import Tx
 from grail.types import BlockHash, OutPoint, Txid
 from grail_devnet.local.node.blocks import (
-    Block,
-    Coin,
+    LocalBlock,
+    LocalCoin,
     block_times,
     coinbase,
     genesis,
@@ -39,17 +39,17 @@ REWARD_WEIGHT = 1_000
 _OP_RETURN = bytes([Op.RETURN])
 
 
-class Chain:
+class LocalChain:
     """Blocks, coins and branches. Every change adds or removes blocks at the tip."""
 
     def __init__(self) -> None:
         genesis_block = genesis()
         self.blocks = [genesis_block]
         self.known = {genesis_block.hash: genesis_block}
-        self.coins: dict[OutPoint, Coin] = {}  # nobody can spend the reward of the first block
-        self.places: dict[Txid, Block] = {}
+        self.coins: dict[OutPoint, LocalCoin] = {}  # nobody can spend the reward of the first block
+        self.places: dict[Txid, LocalBlock] = {}
         self._branch_tips = {genesis_block.hash: genesis_block}
-        self._invalid: dict[BlockHash, Block] = {}
+        self._invalid: dict[BlockHash, LocalBlock] = {}
 
     def copy(self) -> Self:
         """Return an independent copy, which shares the blocks, transactions and coins."""
@@ -58,11 +58,11 @@ class Chain:
         return clone
 
     @property
-    def tip(self) -> Block:
+    def tip(self) -> LocalBlock:
         """The last block of the best chain."""
         return self.blocks[-1]
 
-    def holds(self, block: Block) -> bool:
+    def holds(self, block: LocalBlock) -> bool:
         """Return whether a block is on the best chain."""
         return block.height < len(self.blocks) and self.blocks[block.height] is block
 
@@ -72,7 +72,7 @@ class Chain:
 
     # ---- new blocks
 
-    def extend(self, script: bytes, txs: Sequence[Tx], fees: int, now: int) -> Block:
+    def extend(self, script: bytes, txs: Sequence[Tx], fees: int, now: int) -> LocalBlock:
         """Mine a block with these valid transactions, parents first. `script` gets the reward.
 
         Raises `Rejected` if the new block is identical to one that was invalidated before.
@@ -85,7 +85,7 @@ class Chain:
     def extend_empty(self, script: bytes, nows: Sequence[int]) -> None:
         """Do the same as `extend()` without transactions, once for each time in `nows`.
 
-        Once the reward is 0 sats, it goes to `NOBODY`, and the blocks are idle (see `Block`).
+        Once the reward is 0 sats, it goes to `NOBODY`, and the blocks are idle (see `LocalBlock`).
         """
         heights = range(len(self.blocks), len(self.blocks) + len(nows))
         coinbases = [
@@ -101,7 +101,7 @@ class Chain:
         stored_txs: Sequence[tuple[Tx, ...]],
         clock_times: Sequence[int],
     ) -> None:
-        """Add blocks. Each argument has one item for each block; see `Block` for the first two."""
+        """Add blocks. Each argument has an item per block; see `LocalBlock` for the first two."""
         if not clock_times:
             return
         first_height = len(self.blocks)
@@ -118,7 +118,7 @@ class Chain:
         numbers = count(len(self.known))
         new_blocks = list(
             map(
-                Block,
+                LocalBlock,
                 headers,
                 hashes,
                 heights,
@@ -155,9 +155,9 @@ class Chain:
             raise Rejected("bad-blk-weight", "ContextualCheckBlock : weight limit failed")
         if any(tx.outpoint(n) in self.coins for tx in txs for n in range(len(tx.outputs))):
             raise Rejected("bad-txns-BIP30", "tried to overwrite transaction")
-        new_coins: dict[OutPoint, Coin] = {}
+        new_coins: dict[OutPoint, LocalCoin] = {}
         spent_outpoints: set[OutPoint] = set()
-        txs_with_coins: list[tuple[Tx, list[Coin]]] = []
+        txs_with_coins: list[tuple[Tx, list[LocalCoin]]] = []
         for tx in txs:
             outpoints = [txin.outpoint for txin in tx.inputs]
             coins = [
@@ -174,12 +174,16 @@ class Chain:
                 detail = f"contains a non-BIP68-final transaction {tx.txid}"
                 raise Rejected("bad-txns-nonfinal", detail)
             spent_outpoints.update(outpoints)
-            new_coins |= {tx.outpoint(n): Coin(out, height) for n, out in enumerate(tx.outputs)}
+            new_coins |= {
+                tx.outpoint(n): LocalCoin(out, height) for n, out in enumerate(tx.outputs)
+            }
             txs_with_coins.append((tx, input_coins))
         for tx, input_coins in txs_with_coins:
             check_scripts(tx, input_coins, "block")
 
-    def _apply_to_utxo_set(self, txs: Sequence[Tx], height: int) -> tuple[tuple[Coin, ...], ...]:
+    def _apply_to_utxo_set(
+        self, txs: Sequence[Tx], height: int
+    ) -> tuple[tuple[LocalCoin, ...], ...]:
         """Remove the coins that these transactions spend, and add the transactions' outputs.
 
         Returns the spent coins.
@@ -190,10 +194,10 @@ class Chain:
                 spent_coins.append(tuple(self.coins.pop(txin.outpoint) for txin in tx.inputs))
             for vout, output in enumerate(tx.outputs):
                 if output.script[:1] != _OP_RETURN:
-                    self.coins[OutPoint(tx.txid, vout)] = Coin(output, height, index == 0)
+                    self.coins[OutPoint(tx.txid, vout)] = LocalCoin(output, height, index == 0)
         return tuple(spent_coins)
 
-    def _append_blocks(self, blocks: Sequence[Block]) -> None:
+    def _append_blocks(self, blocks: Sequence[LocalBlock]) -> None:
         self.blocks += blocks
         for block in blocks:
             for txid in block.txids:
@@ -201,7 +205,7 @@ class Chain:
 
     # ---- branches
 
-    def take_off(self) -> Block:
+    def take_off(self) -> LocalBlock:
         """Disconnect the tip. Its transactions stay in `places`, as in bitcoind's txindex."""
         block = self.blocks.pop()
         for tx, spent in reversed(list(zip(block.txs, ((), *block.spent), strict=True))):
@@ -211,16 +215,16 @@ class Chain:
                 self.coins.update(zip((t.outpoint for t in tx.inputs), spent, strict=True))
         return block
 
-    def put_back(self, block: Block) -> None:
+    def put_back(self, block: LocalBlock) -> None:
         """Reconnect a known block on top of the tip, which must be the block's parent."""
         self._apply_to_utxo_set(block.txs, block.height)
         self._append_blocks([block])
 
-    def invalidate(self, block: Block) -> None:
+    def invalidate(self, block: LocalBlock) -> None:
         """Mark a block as invalid, so that the chain never follows a branch with this block."""
         self._invalid[block.hash] = block
 
-    def reconsider(self, block: Block) -> None:
+    def reconsider(self, block: LocalBlock) -> None:
         """Remove the invalid marks of this block, and of its ancestors and descendants."""
         for invalid_block in list(self._invalid.values()):
             low, high = sorted((block, invalid_block), key=lambda candidate: candidate.height)
@@ -229,14 +233,14 @@ class Chain:
             if high is low:
                 del self._invalid[invalid_block.hash]
 
-    def better(self) -> list[Block]:
+    def better(self) -> list[LocalBlock]:
         """Return the branch to switch to, lowest block first.
 
         The result is empty if the current chain is the best. The best chain is the longest valid
         one. Of equally long chains, the best is the one that arrived first.
         """
         best_tip = self.tip
-        best_branch = list[Block]()
+        best_branch = list[LocalBlock]()
         for branch_tip in self._branch_tips.values():
             branch = []
             block = branch_tip

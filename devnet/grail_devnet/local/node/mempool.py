@@ -26,7 +26,7 @@ HALF_LIFE = 12 * 60 * 60
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Entry:
+class MempoolTx:
     """An unconfirmed transaction.
 
     - `time`: when the transaction arrived, in seconds since 1970.
@@ -65,7 +65,7 @@ class Mempool:
     def __init__(self, limit: int, expiry: int) -> None:
         self.limit = limit
         self.expiry = expiry
-        self.entries: dict[Txid, Entry] = {}
+        self.entries: dict[Txid, MempoolTx] = {}
         self.spenders: dict[OutPoint, Txid] = {}
         self.usage = 0
         self._children: dict[Txid, frozenset[Txid]] = {}
@@ -113,7 +113,7 @@ class Mempool:
 
     # ---- adding and removing
 
-    def add(self, entry: Entry) -> None:
+    def add(self, entry: MempoolTx) -> None:
         """Add a transaction. If it comes from an undone block, its children may be here already."""
         tx = entry.tx
         txid = tx.txid

@@ -13,14 +13,14 @@ from dataclasses import dataclass
 from grail.bitcoin.spv import is_coinbase
 from grail.bitcoin.tx import Tx
 from grail.types import OutPoint, Txid, TxOut
-from grail_devnet.local.node.blocks import Coin
-from grail_devnet.local.node.chain import Chain
+from grail_devnet.local.node.blocks import LocalCoin
+from grail_devnet.local.node.chain import LocalChain
 from grail_devnet.local.node.mempool import (
     MAX_CLUSTER,
     MAX_CLUSTER_WEIGHT,
     MIN_RATE,
-    Entry,
     Mempool,
+    MempoolTx,
     memory,
 )
 from grail_devnet.local.node.rules import (
@@ -58,7 +58,9 @@ class Relay:
     `now` is in seconds since 1970. `max_rate` is in sats per 1,000 vB, and 0 means no limit.
     """
 
-    def __init__(self, chain: Chain, mempool: Mempool, now: int, max_rate: int = MAX_RATE) -> None:
+    def __init__(
+        self, chain: LocalChain, mempool: Mempool, now: int, max_rate: int = MAX_RATE
+    ) -> None:
         self.chain = chain
         self.mempool = mempool
         self.now = now
@@ -114,7 +116,7 @@ class Relay:
             self.mempool.remove(accepted_tx.replaced)
             tx = accepted_tx.tx
             height = self.chain.tip.height
-            self.mempool.add(Entry(tx, accepted_tx.fee, self.now, height, memory(tx)))
+            self.mempool.add(MempoolTx(tx, accepted_tx.fee, self.now, height, memory(tx)))
 
     def _validate_tx(self, tx: Tx, package_outputs: Mapping[OutPoint, TxOut]) -> int:
         """Return the fee of a valid transaction. Raises `Rejected`.
@@ -159,14 +161,14 @@ class Relay:
 
     def _find_coin(
         self, outpoint: OutPoint, package_outputs: Mapping[OutPoint, TxOut]
-    ) -> Coin | None:
+    ) -> LocalCoin | None:
         output = package_outputs.get(outpoint)
         parent = self.mempool.entries.get(outpoint.txid)
         if parent is not None and outpoint.vout < len(parent.tx.outputs):
             output = parent.tx.outputs[outpoint.vout]
         if output is None:
             return self.chain.coins.get(outpoint)
-        return Coin(output, self.chain.tip.height + 1)
+        return LocalCoin(output, self.chain.tip.height + 1)
 
     # ---- fees and clusters
 

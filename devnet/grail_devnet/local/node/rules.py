@@ -9,7 +9,7 @@ from grail.bitcoin.spv import COINBASE_MATURITY
 from grail.bitcoin.tx import LOCKTIME_THRESHOLD, MAX_WEIGHT, Tx, verify_input, verify_inputs
 from grail.errors import Incorrect
 from grail.types import MAX_MONEY
-from grail_devnet.local.node.blocks import COIN, NULL, Block, Coin, wtxid
+from grail_devnet.local.node.blocks import COIN, NULL, LocalBlock, LocalCoin, wtxid
 
 FINAL = 0xFFFFFFFF
 """Sequence number of an input that ignores the transaction's lock time."""
@@ -51,7 +51,7 @@ def check_alone(tx: Tx) -> None:
         raise Rejected("bad-txns-prevout-null")
 
 
-def is_final(tx: Tx, tip: Block) -> bool:
+def is_final(tx: Tx, tip: LocalBlock) -> bool:
     """Return whether the transaction's lock time allows it in the next block (BIP 113)."""
     cutoff = tip.height + 1 if tx.locktime < LOCKTIME_THRESHOLD else tip.median
     return (
@@ -61,7 +61,9 @@ def is_final(tx: Tx, tip: Block) -> bool:
     )
 
 
-def is_aged(tx: Tx, coins: Sequence[Coin], tip: Block, median: Callable[[int], int]) -> bool:
+def is_aged(
+    tx: Tx, coins: Sequence[LocalCoin], tip: LocalBlock, median: Callable[[int], int]
+) -> bool:
     """Return whether the inputs' relative lock times have passed (BIP 68).
 
     `median` returns the median time of the best chain's block at a height.
@@ -80,7 +82,7 @@ def is_aged(tx: Tx, coins: Sequence[Coin], tip: Block, median: Callable[[int], i
     return True
 
 
-def check_amounts(tx: Tx, coins: Sequence[Coin], height: int) -> int:
+def check_amounts(tx: Tx, coins: Sequence[LocalCoin], height: int) -> int:
     """Return the fee of a transaction in the block at `height`. Raises `Rejected`."""
     for coin in coins:
         if coin.coinbase and height - coin.height < COINBASE_MATURITY:
@@ -94,7 +96,7 @@ def check_amounts(tx: Tx, coins: Sequence[Coin], height: int) -> int:
     return value_in - value_out
 
 
-def check_scripts(tx: Tx, coins: Sequence[Coin], where: str) -> None:
+def check_scripts(tx: Tx, coins: Sequence[LocalCoin], where: str) -> None:
     """Run the scripts of all inputs. `where` is "mempool" or "block". Raises `Rejected`."""
     outputs = [coin.output for coin in coins]
     try:

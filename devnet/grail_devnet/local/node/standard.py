@@ -9,7 +9,7 @@ from grail.bitcoin.tx import Tx
 from grail.errors import Truncated
 from grail.protocol.charms.user_signatures import has_high_s
 from grail.types import OutPoint
-from grail_devnet.local.node.blocks import Coin
+from grail_devnet.local.node.blocks import LocalCoin
 from grail_devnet.local.node.rules import Rejected, make_script_error
 
 MAX_STANDARD_WEIGHT = 400_000
@@ -41,7 +41,7 @@ def list_dust(tx: Tx) -> list[OutPoint]:
     ]
 
 
-def check_witnesses(tx: Tx, coins: Sequence[Coin]) -> None:
+def check_witnesses(tx: Tx, coins: Sequence[LocalCoin]) -> None:
     """Raise `Rejected` for a valid spend of P2WPKH that is not standard."""
     for index, (txin, coin) in enumerate(zip(tx.inputs, coins, strict=True)):
         if classify(coin.output.script) is not ScriptType.P2WPKH:

@@ -19,7 +19,7 @@ from grail.errors import NodeError, Unavailable
 from grail.node.node import OUT_OF_RANGE, IdleBlocks, Node
 from grail.types import BlockHash
 from grail_devnet.local.node.bitcoin import Bitcoin
-from grail_devnet.local.node.blocks import Block, idle_coinbase
+from grail_devnet.local.node.blocks import LocalBlock, idle_coinbase
 from grail_devnet.local.node.calls import Calls, answer
 
 PATIENCE = 30.0
@@ -109,23 +109,23 @@ class MemoryNodeTransport:
             self.up = False
         return response
 
-    def block(self, named: BlockHash) -> Block | None:
+    def block(self, named: BlockHash) -> LocalBlock | None:
         """Return the block with this hash, if there is one. Raises `Unavailable`."""
 
-        def read_block(bitcoin: Bitcoin) -> Block | None:
+        def read_block(bitcoin: Bitcoin) -> LocalBlock | None:
             self._check_node_running("getblock")
             return bitcoin.chain.known.get(named)
 
         return self.use(read_block)
 
-    def blocks(self, first: int, last: int) -> list[Block]:
+    def blocks(self, first: int, last: int) -> list[LocalBlock]:
         """Return the best chain's blocks from height `first` to `last`, inclusive.
 
         Raises `Unavailable` if the node is off, and `NodeError` if one of these blocks does not
         exist.
         """
 
-        def read_blocks(bitcoin: Bitcoin) -> list[Block]:
+        def read_blocks(bitcoin: Bitcoin) -> list[LocalBlock]:
             self._check_node_running("getblock")
             if first > last:
                 return []

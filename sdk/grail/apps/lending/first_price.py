@@ -23,7 +23,7 @@ FAR = 2
 """The user is warned if the first price and a pool's price differ by more than this factor."""
 
 
-class Priced(Protocol):
+class PricedExchange(Protocol):
     """An exchange, with the price of its first token in its second."""
 
     @property
@@ -45,7 +45,7 @@ def tell_first_price(
     collateral: Any,
     asset: Any,
     *,
-    exchanges: Iterable[Priced] = (),
+    exchanges: Iterable[PricedExchange] = (),
     only_warn: bool = False,
 ) -> None:
     """Display a bank's first price in words, and compare it with exchanges of the same tokens.

@@ -19,7 +19,7 @@ from functools import partial
 from numbers import Integral
 from typing import Any
 
-from grail.calls.missing_arguments import ValueKind, describe_skipped
+from grail.calls.missing_arguments import ArgumentKind, describe_skipped
 from grail.client.adapters.naming import AdaptedExchange, strip_adapter_note
 from grail.client.apps.messages import read_signed_message
 from grail.client.arguments.amount_checks import (
@@ -450,15 +450,15 @@ class ArgumentReader:
         return [name for name, _ in self._description.main_utxo.fields].index(type_.field), handle
 
 
-def _get_value_kinds(type_: object) -> ValueKind:
+def _get_value_kinds(type_: object) -> ArgumentKind:
     """The kinds of values that users give for a type."""
     if type_ is TOKEN:
-        return ValueKind.ANY_TOKEN
+        return ArgumentKind.ANY_TOKEN
     if type_ is OWNER:
-        return ValueKind.PAYEE
+        return ArgumentKind.PAYEE
     if isinstance(type_, CoinReferenceType):
-        return ValueKind.NUMBER | ValueKind.OTHER
-    return ValueKind.NUMBER if isinstance(type_, Integer) else ValueKind.ANY
+        return ArgumentKind.NUMBER | ArgumentKind.OTHER
+    return ArgumentKind.NUMBER if isinstance(type_, Integer) else ArgumentKind.ANY
 
 
 def _to_coin_handle(value: object, kind: int) -> CoinHandle | None:

@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any
 
-from grail.apps.lending.first_price import Priced, tell_first_price
+from grail.apps.lending.first_price import PricedExchange, tell_first_price
 from grail.apps.pool.locked_shares import check_locked_shares
 from grail.calls.user_warnings import warn
 from grail.client.apps.amount_declarations import has_first_price
@@ -237,7 +237,7 @@ class DeployArguments:
     def warn_of_terms(
         self,
         count_shares: Callable[[], int],
-        exchanges: Iterable[Priced],
+        exchanges: Iterable[PricedExchange],
         *,
         only_warn: bool = False,
     ) -> None:

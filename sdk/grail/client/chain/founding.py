@@ -32,7 +32,7 @@ from grail.wallet.coins import Coin
 
 
 @dataclass(frozen=True, slots=True)
-class Deployed:
+class DeployReport:
     """The deploy transaction, its fee, and its proof's number of constraints and proving time."""
 
     tx: Tx
@@ -82,7 +82,7 @@ async def publish_deploy(
     account: Account,
     *,
     fee_rate: int | None = None,
-) -> Deployed:
+) -> DeployReport:
     """Prove, sign and send the deploy. This does not wait for a block.
 
     `app` is zkBTC, and `account` owns the grail outpoint, which also pays the fee. Raises
@@ -130,4 +130,4 @@ async def publish_deploy(
     proven.check()
     tx = proven.signed_by(account)
     await node.sendrawtransaction(tx.serialize())
-    return Deployed(tx, proven.fee, proven.constraints, proven.proving_seconds)
+    return DeployReport(tx, proven.fee, proven.constraints, proven.proving_seconds)

@@ -44,7 +44,7 @@ class BlockTrade:
 
 
 @dataclass(frozen=True, eq=False)
-class _Node:
+class _TradeNode:
     """A trade or any other step, with what it gives the sender by token."""
 
     trade: BlockTrade
@@ -120,7 +120,7 @@ def find_chained_loss(
     passed_on = {token for token, units in given.items() if paid[token] >= units // 2}
     minimums = {token: units for token, units in at_least.items() if units >= 0}
 
-    def is_covered(node: _Node) -> bool:
+    def is_covered(node: _TradeNode) -> bool:
         leads_to_limit = any(
             later.trade.has_minimum or is_step_limited(later.gets, minimums)
             for later in _list_followers(node, nodes, passed_on)
@@ -144,16 +144,18 @@ def find_chained_loss(
 
 def _build_nodes(
     step_gets: Sequence[Mapping[str, int]], trades: Sequence[BlockTrade]
-) -> list[_Node]:
+) -> list[_TradeNode]:
     traded = {step for trade in trades for step in trade.steps}
     others = (BlockTrade(range(i, i + 1)) for i in range(len(step_gets)) if i not in traded)
     return [
-        _Node(trade, sum_by_token(step_gets[step] for step in trade.steps))
+        _TradeNode(trade, sum_by_token(step_gets[step] for step in trade.steps))
         for trade in sorted((*trades, *others), key=lambda trade: trade.steps.start)
     ]
 
 
-def _list_followers(start: _Node, nodes: Sequence[_Node], tokens: Collection[str]) -> list[_Node]:
+def _list_followers(
+    start: _TradeNode, nodes: Sequence[_TradeNode], tokens: Collection[str]
+) -> list[_TradeNode]:
     """Return `start`, and all nodes that its output leads to through these tokens."""
     followers = [start]
     waiting = [start]
@@ -165,7 +167,9 @@ def _list_followers(start: _Node, nodes: Sequence[_Node], tokens: Collection[str
     return followers
 
 
-def _is_in_gaining_cycle(start: _Node, nodes: Sequence[_Node], tokens: Collection[str]) -> bool:
+def _is_in_gaining_cycle(
+    start: _TradeNode, nodes: Sequence[_TradeNode], tokens: Collection[str]
+) -> bool:
     """Whether the nodes that lead back to `start` cost nothing in sum but their outputs' sats."""
     followers = _list_followers(start, nodes, tokens)
     cycle = [node for node in followers if start in _list_followers(node, nodes, tokens)]
@@ -174,8 +178,8 @@ def _is_in_gaining_cycle(start: _Node, nodes: Sequence[_Node], tokens: Collectio
 
 
 def _iter_chained_losses(
-    nodes: Sequence[_Node], paid: Mapping[str, int], given: Mapping[str, int]
-) -> Iterator[tuple[_Node, TradeLoss, set[int]]]:
+    nodes: Sequence[_TradeNode], paid: Mapping[str, int], given: Mapping[str, int]
+) -> Iterator[tuple[_TradeNode, TradeLoss, set[int]]]:
     """Yield each trade's loss with those of the steps before it, and the indexes of all these.
 
     An earlier loss counts for the part of a payment that other steps give, and not the wallet.
@@ -198,10 +202,10 @@ def _iter_chained_losses(
 
 
 def _sum_equal_trades(
-    losses: Iterable[tuple[_Node, TradeLoss, set[int]]],
-) -> Iterable[tuple[_Node, TradeLoss, set[int]]]:
+    losses: Iterable[tuple[_TradeNode, TradeLoss, set[int]]],
+) -> Iterable[tuple[_TradeNode, TradeLoss, set[int]]]:
     """Join the losses of trades that pay the same token for the same token in the same pools."""
-    sums: dict[object, tuple[_Node, TradeLoss, set[int]]] = {}
+    sums: dict[object, tuple[_TradeNode, TradeLoss, set[int]]] = {}
     for node, loss, steps in losses:
         key = (node.trade.pools, loss.tokens) if node.trade.pools else node
         if key not in sums:
@@ -218,7 +222,7 @@ def _sum_equal_trades(
     return sums.values()
 
 
-def _sort_by_flow(nodes: Sequence[_Node]) -> Iterator[_Node]:
+def _sort_by_flow(nodes: Sequence[_TradeNode]) -> Iterator[_TradeNode]:
     """Yield each node after those that give its inputs. A cycle begins with its first step."""
     waiting = list(nodes)
     while waiting:

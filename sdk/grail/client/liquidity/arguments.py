@@ -87,14 +87,14 @@ class StepAmount:
         return f"{self.units:,} units"
 
 
-class Amounts(NamedTuple):
+class MaxPayments(NamedTuple):
     """The most to pay of each token, and the part of that which the user has typed as numbers."""
 
     caps: Caps
     typed: Caps
 
 
-def read_amounts(provider: Provider, values: Sequence[Any]) -> Amounts:
+def read_amounts(provider: Provider, values: Sequence[Any]) -> MaxPayments:
     """Read one or two amounts, of which each may be "max". Raises `InvalidInput`."""
     market = provider.market
     example = f'"2 {provider.direction.scale.base.symbol}"'
@@ -141,7 +141,7 @@ def read_amounts(provider: Provider, values: Sequence[Any]) -> Amounts:
         raise InvalidInput(f"got {got} to add, expected more than 0", hint=f"write {example}")
     for side in cap_sides:
         typed[side] = None
-    return Amounts((caps[0], caps[1]), (typed[0], typed[1]))
+    return MaxPayments((caps[0], caps[1]), (typed[0], typed[1]))
 
 
 def read_range(provider: Provider, prices: Any) -> tuple[tuple[int, ...], PriceDirection]:

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from grail.apps.pool.price_impact import measure_loss
 from grail.apps.pool.quotes import MAX_AMOUNT
-from grail.client.liquidity.provider import Provider, Stake, Trial
+from grail.client.liquidity.provider import LiquidityTrial, Provider, Stake
 from grail.client.liquidity.steps import Steps
 from grail.client.liquidity.terms import Pair
 from grail.errors import GrailError
@@ -26,7 +26,7 @@ UNREACHED_GAP = 0.98
 """Fees end arbitrage near a price. A range that it has missed by more is behind an obstacle."""
 
 
-class Deposit(NamedTuple):
+class TrialDeposit(NamedTuple):
     """A trial deposit, and the pool `after` it. `size` units of the `stake` are new."""
 
     paid: Pair
@@ -58,7 +58,7 @@ def is_trade(paid: Sequence[int], returned: Sequence[int]) -> bool:
     return any(back > units + ROUNDING_UNITS for units, back in zip(paid, returned, strict=True))
 
 
-def measure_loss_at(deposit: Deposit, price: float) -> Steps[int | None]:
+def measure_loss_at(deposit: TrialDeposit, price: float) -> Steps[int | None]:
     """Return a deposit's loss in basis points, if the market has this price in units per unit.
 
     Traders take all profit that the pool offers at that price, and then the depositor leaves. The
@@ -76,7 +76,7 @@ def measure_loss_at(deposit: Deposit, price: float) -> Steps[int | None]:
     return measure_loss(returned, compute_worth(deposit.paid, rate))
 
 
-def _run_arbitrage(deposit: Deposit, rate: Fraction) -> Steps[Provider | None]:
+def _run_arbitrage(deposit: TrialDeposit, rate: Fraction) -> Steps[Provider | None]:
     """Return the pool after all profitable trades, or None if they do not end."""
     start = deposit.after
     paid = compute_worth(deposit.paid, rate)
@@ -107,7 +107,7 @@ def _sell_while_profitable(
     return None
 
 
-def _try_sale(pool: Provider, side: int, units: int) -> Steps[Trial | None]:
+def _try_sale(pool: Provider, side: int, units: int) -> Steps[LiquidityTrial | None]:
     if units < 1:
         return None
     try:

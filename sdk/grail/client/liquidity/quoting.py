@@ -20,14 +20,14 @@ from grail.client.liquidity import guards
 from grail.client.liquidity.arguments import choose_stake, read_amounts, read_part, read_range
 from grail.client.liquidity.limits import Limits, check_not_shrunk, check_terms
 from grail.client.liquidity.losses import (
-    Deposit,
+    TrialDeposit,
     compute_kept,
     compute_kept_of_each,
     is_trade,
     measure_loss_at,
 )
 from grail.client.liquidity.prices import PriceDirection
-from grail.client.liquidity.provider import OWN_CALL_HINT, Provider, Stake, Trial
+from grail.client.liquidity.provider import OWN_CALL_HINT, LiquidityTrial, Provider, Stake
 from grail.client.liquidity.results import LiquidityPosition, LiquidityPositions, LiquidityQuote
 from grail.client.liquidity.sizing import size_deposit
 from grail.client.liquidity.steps import Steps
@@ -102,7 +102,11 @@ def quote_request(provider: Provider, request: Request) -> Steps[LiquidityQuote]
 
 
 def _list_deposit_guards(
-    provider: Provider, quote: LiquidityQuote, deposit: Deposit, typed: Caps, accepted_loss: int = 0
+    provider: Provider,
+    quote: LiquidityQuote,
+    deposit: TrialDeposit,
+    typed: Caps,
+    accepted_loss: int = 0,
 ) -> list[Callable[[], Steps[None] | None]]:
     """Return the checks that reject a deposit, but that only warn in its quote."""
     checks: list[Callable[[], Steps[None] | None]] = [
@@ -158,7 +162,7 @@ def plan_without_guards(provider: Provider, request: Request) -> Steps[Liquidity
 
 def quote_direct_deposit(
     provider: Provider, action: str, arguments: Sequence[int]
-) -> Steps[tuple[LiquidityQuote, Deposit]]:
+) -> Steps[tuple[LiquidityQuote, TrialDeposit]]:
     """Quote a call of the pool's `add` or `increase` action. Raises as `quote_request` does."""
     terms = _make_empty_terms(provider, Request(ADD))
     if action == provider.declared.increase:
@@ -240,7 +244,7 @@ def _make_empty_terms(provider: Provider, request: Request) -> LiquidityTerms:
 
 def _quote_typed_deposit(
     provider: Provider, request: Request
-) -> Steps[tuple[LiquidityQuote, Deposit, Caps]]:
+) -> Steps[tuple[LiquidityQuote, TrialDeposit, Caps]]:
     """Return a deposit's quote, its trial, and the amounts that the user has typed as numbers."""
     terms = _make_empty_terms(provider, request)
     caps, typed = read_amounts(provider, request.amounts)
@@ -277,7 +281,7 @@ def _quote_deposit(
     caps: Caps,
     direction: PriceDirection,
     arguments: Sequence[int] = (),
-) -> Steps[tuple[LiquidityQuote, Deposit]]:
+) -> Steps[tuple[LiquidityQuote, TrialDeposit]]:
     """Quote the action with these `arguments`, or else the largest deposit within `caps`."""
     action = provider.get_action(ADD, has_position=terms.position is not None)
     old = None if terms.position is None else _find_quoted_stake(provider, terms)
@@ -299,7 +303,7 @@ def _quote_deposit(
     size = trial.arguments[-1] if provider.has_ranges else trial.shares
     new = _check_deposited(provider, trial, old or Stake(None, terms.bounds, 0), size)
 
-    deposit = Deposit(paid, sized.after, new, size)
+    deposit = TrialDeposit(paid, sized.after, new, size)
     terms = structs.replace(terms, size=size, gets=sized.gets, price=provider.price, kept=None)
     quote = _make_quote(provider, terms, trial, direction)
     try:
@@ -314,7 +318,7 @@ def _quote_deposit(
 
 
 def _add_losses(
-    provider: Provider, quote: LiquidityQuote, deposit: Deposit, returns: Pair
+    provider: Provider, quote: LiquidityQuote, deposit: TrialDeposit, returns: Pair
 ) -> Steps[LiquidityQuote]:
     """Add what leaving at once `returns`, and what a deposit loses at the pool's price."""
     kept = compute_kept(provider.price, deposit.paid, returns)
@@ -338,7 +342,7 @@ def _add_losses(
     )
 
 
-def _check_deposited(provider: Provider, trial: Trial, old: Stake, size: int) -> Stake:
+def _check_deposited(provider: Provider, trial: LiquidityTrial, old: Stake, size: int) -> Stake:
     """Return the new shares or the whole range, if the wallet has that and all that it had."""
     if size <= 0:
         raise _make_dishonest_error(provider, trial, "would give you nothing")
@@ -404,13 +408,13 @@ def _find_quoted_stake(provider: Provider, terms: LiquidityTerms) -> Stake:
     return stake
 
 
-def _make_dishonest_error(provider: Provider, trial: Trial, problem: str) -> Refused:
+def _make_dishonest_error(provider: Provider, trial: LiquidityTrial, problem: str) -> Refused:
     message = f"not sent: {provider.market.name} {trial.action} {problem}"
     return Refused("PriceUnfair", message, hint=OWN_CALL_HINT)
 
 
 def _make_quote(
-    provider: Provider, terms: LiquidityTerms, trial: Trial, direction: PriceDirection
+    provider: Provider, terms: LiquidityTerms, trial: LiquidityTrial, direction: PriceDirection
 ) -> LiquidityQuote:
     stake = Stake(terms.position, terms.bounds, terms.size)
     all_shares = provider.all_shares + max(trial.shares, 0)

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from fractions import Fraction
 
-from grail.client.liquidity.provider import OWN_CALL_HINT, Provider, Trial
+from grail.client.liquidity.provider import OWN_CALL_HINT, LiquidityTrial, Provider
 from grail.client.liquidity.steps import Steps
 from grail.client.liquidity.terms import Caps
 from grail.errors import InvalidInput, Refused, Unsatisfied
@@ -20,13 +20,13 @@ MAX_ESTIMATES = 3
 MAX_SEARCH_RUNS = 64
 """Maximum number of runs after the estimates. A cost in proportion to the size takes about ten."""
 
-Deposit = Callable[[int], Steps[Trial]]
+Deposit = Callable[[int], Steps[LiquidityTrial]]
 """Tries a deposit of a size."""
 
 
 def size_deposit(
     provider: Provider, action: str, target: tuple[int, ...], caps: Caps, *, follows: bool
-) -> Steps[Trial]:
+) -> Steps[LiquidityTrial]:
     """Return the largest deposit within `caps`. `target` has the arguments before the size.
 
     Raises `InvalidInput`, and `Unsatisfied` with the pool's own rule.
@@ -36,7 +36,9 @@ def size_deposit(
     return _offer_amounts(provider, action, caps, follows=follows)
 
 
-def _offer_amounts(provider: Provider, action: str, caps: Caps, *, follows: bool) -> Steps[Trial]:
+def _offer_amounts(
+    provider: Provider, action: str, caps: Caps, *, follows: bool
+) -> Steps[LiquidityTrial]:
     offer = [cap or 0 for cap in caps]
     if follows:
         reserves = provider.market.provider_reserves
@@ -59,11 +61,11 @@ def _offer_amounts(provider: Provider, action: str, caps: Caps, *, follows: bool
     return trial
 
 
-def _is_within(trial: Trial, caps: Caps) -> bool:
+def _is_within(trial: LiquidityTrial, caps: Caps) -> bool:
     return all(cap is None or -units <= cap for units, cap in zip(trial.gets, caps, strict=True))
 
 
-def _find_largest(provider: Provider, deposit: Deposit, caps: Caps) -> Steps[Trial]:
+def _find_largest(provider: Provider, deposit: Deposit, caps: Caps) -> Steps[LiquidityTrial]:
     size, trial, step = yield from _estimate_size(provider, deposit, caps)
     best = trial if _is_within(trial, caps) else None
     # The size `low` fits or is 0, and `high` does not fit. Widen the gap, and then bisect it.
@@ -93,7 +95,7 @@ def _find_largest(provider: Provider, deposit: Deposit, caps: Caps) -> Steps[Tri
 
 def _estimate_size(
     provider: Provider, deposit: Deposit, caps: Caps
-) -> Steps[tuple[int, Trial, int]]:
+) -> Steps[tuple[int, LiquidityTrial, int]]:
     """Return a size whose cost is near the caps, its trial, and the size's likely error."""
     size, trial = yield from _probe(deposit)
     error = 1
@@ -111,7 +113,7 @@ def _estimate_size(
     return size, trial, error
 
 
-def _probe(deposit: Deposit) -> Steps[tuple[int, Trial]]:
+def _probe(deposit: Deposit) -> Steps[tuple[int, LiquidityTrial]]:
     """Return a size that the pool accepts. Raises the rejection of the last one."""
     for size in PROBES[:-1]:
         with suppress(Unsatisfied, InvalidInput):
@@ -119,7 +121,7 @@ def _probe(deposit: Deposit) -> Steps[tuple[int, Trial]]:
     return PROBES[-1], (yield from deposit(PROBES[-1]))
 
 
-def _make_wrong_token_error(provider: Provider, trial: Trial, caps: Caps) -> InvalidInput:
+def _make_wrong_token_error(provider: Provider, trial: LiquidityTrial, caps: Caps) -> InvalidInput:
     needed = [side for side in (0, 1) if trial.gets[side] < 0 and not caps[side]]
     if not needed:
         return InvalidInput(

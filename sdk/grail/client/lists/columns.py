@@ -31,7 +31,7 @@ from grail.user_input.quantities import split_amount
 from grail.user_input.short_repr import format_input
 from grail.user_input.tables.table import (
     SAMPLE_ROWS,
-    Table,
+    InputTable,
     is_blank_cell,
     is_row_numbering,
     normalize_name,
@@ -45,7 +45,7 @@ _FLAG_OR_LIST = re.compile(r"(?i)yes|no|true|false|\[.*\]")
 _RENAME_HINT = "give each column its field's name, or delete it if it means something else"
 
 
-def choose_columns(schema: RowSchema, table: Table, reader: CellReader) -> Choice:
+def choose_columns(schema: RowSchema, table: InputTable, reader: CellReader) -> Choice:
     """Return the columns of a table with a header, in the order of the fields.
 
     Raises `InvalidInput`.
@@ -53,7 +53,7 @@ def choose_columns(schema: RowSchema, table: Table, reader: CellReader) -> Choic
     return _Chooser(_expand_records(schema, table.names), table, reader).choose()
 
 
-def has_unnamed_index(table: Table) -> bool:
+def has_unnamed_index(table: InputTable) -> bool:
     """Whether the first column is a frame's index without a name, also in a saved frame."""
     return table.labels[0] in {("",), ("Unnamed: 0",)}
 
@@ -89,7 +89,7 @@ def _rank_kind(kind: Scalar) -> tuple[bool, ...]:
 
 
 class _Chooser:
-    def __init__(self, schema: RowSchema, table: Table, reader: CellReader) -> None:
+    def __init__(self, schema: RowSchema, table: InputTable, reader: CellReader) -> None:
         self._schema = schema
         self._table = table
         self._reader = reader

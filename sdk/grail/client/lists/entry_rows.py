@@ -22,7 +22,7 @@ from grail.user_input.short_repr import format_input
 from grail.user_input.tables.sources import read_table
 from grail.user_input.tables.table import (
     SAMPLE_ROWS,
-    Table,
+    InputTable,
     TableSpec,
     collect_rows,
     is_blank_cell,
@@ -113,7 +113,9 @@ def _make_spec(schema: RowSchema, reader: CellReader, *, has_selectors: bool) ->
     )
 
 
-def _drop_row_labels(schema: RowSchema, table: Table, reader: CellReader, data: Any) -> Table:
+def _drop_row_labels(
+    schema: RowSchema, table: InputTable, reader: CellReader, data: Any
+) -> InputTable:
     """Drop an index that cannot have the keys, and the empty rows."""
     if not table.labels or not table.rows:
         return table
@@ -140,9 +142,9 @@ def _read_series(schema: RowSchema, series: Any, reader: CellReader) -> EntryRow
     if all(isinstance(name, str) for name in names):
         headers.check_header_is_no_entry(schema, "the Series", names, reader)
     if schema.is_set:
-        return _read_objects(schema, Table.from_items(series.tolist()), reader)
+        return _read_objects(schema, InputTable.from_items(series.tolist()), reader)
     pairs = zip(index.tolist(), series.tolist(), strict=True)
-    entries = _split_items(schema, Table.from_items(pairs))
+    entries = _split_items(schema, InputTable.from_items(pairs))
     if len(index) and series.name is not None and index.name is None and index.dtype.kind == "i":
         entries.warnings.append(
             f"its keys are the row numbers of the column {format_input(series.name, 40)}. "
@@ -155,7 +157,7 @@ def _read_series(schema: RowSchema, series: Any, reader: CellReader) -> EntryRow
     return entries
 
 
-def _read_objects(schema: RowSchema, table: Table, reader: CellReader) -> EntryRows:
+def _read_objects(schema: RowSchema, table: InputTable, reader: CellReader) -> EntryRows:
     """Read a frame, or the items of a list or a dict."""
     if schema.is_set and set(table.names) == set(Secret.PARTS):  # each dict is one seal
         secrets = [[dict(zip(table.names, cells, strict=True))] for cells in table.rows]
@@ -172,7 +174,7 @@ def _read_objects(schema: RowSchema, table: Table, reader: CellReader) -> EntryR
     return _read_named_columns(schema, table, reader)
 
 
-def _split_items(schema: RowSchema, table: Table) -> EntryRows:
+def _split_items(schema: RowSchema, table: InputTable) -> EntryRows:
     rows = []
     for number, item in enumerate(items.flatten_nested_keys(schema, table.read_column(0)), 1):
         location = f"entry {number}"
@@ -181,7 +183,7 @@ def _split_items(schema: RowSchema, table: Table) -> EntryRows:
     return EntryRows(rows, are_items=True)
 
 
-def _read_csv(schema: RowSchema, source: Table, reader: CellReader) -> EntryRows:
+def _read_csv(schema: RowSchema, source: InputTable, reader: CellReader) -> EntryRows:
     table = headers.split_header(schema, _drop_blank_columns(source, len(schema.columns)), reader)
     if not table.labels:
         return _read_by_order(schema, source)
@@ -194,7 +196,7 @@ def _read_csv(schema: RowSchema, source: Table, reader: CellReader) -> EntryRows
     return entries
 
 
-def _drop_blank_columns(table: Table, min_columns: int) -> Table:
+def _drop_blank_columns(table: InputTable, min_columns: int) -> InputTable:
     """Remove the blank columns that a spreadsheet saves around a table."""
     rows = [[name for [name] in table.labels], *table.rows]
     used = {index for cells in rows for index, cell in enumerate(cells) if cell}
@@ -203,7 +205,7 @@ def _drop_blank_columns(table: Table, min_columns: int) -> Table:
     return table if kept_blank == blank else table.select_columns(sorted([*used, *kept_blank]))
 
 
-def _read_by_order(schema: RowSchema, source: Table) -> EntryRows:
+def _read_by_order(schema: RowSchema, source: InputTable) -> EntryRows:
     """Read CSV without a header. As in a call, the last fields may be left to their defaults."""
     columns = schema.columns
     table = _drop_blank_columns(source, len(columns))
@@ -237,7 +239,7 @@ def _read_by_order(schema: RowSchema, source: Table) -> EntryRows:
     return entries
 
 
-def _read_named_columns(schema: RowSchema, table: Table, reader: CellReader) -> EntryRows:
+def _read_named_columns(schema: RowSchema, table: InputTable, reader: CellReader) -> EntryRows:
     if not table.rows:
         return EntryRows([])
     table = _trim_header(table)
@@ -260,7 +262,7 @@ def _read_named_columns(schema: RowSchema, table: Table, reader: CellReader) -> 
     return entries
 
 
-def _trim_header(table: Table) -> Table:
+def _trim_header(table: InputTable) -> InputTable:
     """Drop the empty names at the end of a header. Raises `InvalidInput` for a wider row."""
     labels = list(table.labels)
     while len(labels) > 1 and not any(labels[-1]):
@@ -270,7 +272,7 @@ def _trim_header(table: Table) -> Table:
 
 
 def _read_selected_columns(
-    schema: RowSchema, source: Table, reader: CellReader, selectors: Selectors
+    schema: RowSchema, source: InputTable, reader: CellReader, selectors: Selectors
 ) -> EntryRows:
     """Read the columns that `grail.Amounts(..., columns=)` names."""
     count = len(selectors)
@@ -307,8 +309,8 @@ def _read_selected_columns(
 
 
 def _split_selected_header(
-    schema: RowSchema, source: Table, reader: CellReader, selectors: Selectors
-) -> Table:
+    schema: RowSchema, source: InputTable, reader: CellReader, selectors: Selectors
+) -> InputTable:
     """Find the row with the chosen names; or, for positions, the header above those columns."""
     names = [str(selector).strip().lower() for selector in selectors]
     sample = source.select_rows(range(min(SAMPLE_ROWS, len(source.rows))))
@@ -332,7 +334,7 @@ def _split_selected_header(
     return replace(source, labels=[()] * width)
 
 
-def _gather_rows(schema: RowSchema, table: Table, choice: Choice) -> EntryRows:
+def _gather_rows(schema: RowSchema, table: InputTable, choice: Choice) -> EntryRows:
     misread_cells.check_split_numbers(table, choice)
     if schema.is_set:
         misread_cells.check_all_are_members(table, choice)

@@ -21,7 +21,7 @@ from grail.user_input.short_repr import format_input
 from grail.user_input.tables.table import (
     NO_HEADER_HINT,
     SAMPLE_ROWS,
-    Table,
+    InputTable,
     is_row_numbering,
     normalize_name,
 )
@@ -32,7 +32,7 @@ _DATA = re.compile(r"(?i)\W*\d.*|#.+|n/?a|nan|none|null|nil|tb[adc]|todo|unknown
 """A number, or what people and programs write in its place."""
 
 
-def split_header(schema: RowSchema, table: Table, reader: CellReader) -> Table:
+def split_header(schema: RowSchema, table: InputTable, reader: CellReader) -> InputTable:
     """Split the header off the rows of CSV, if they have one."""
     sample = table.rows[:SAMPLE_ROWS]
     rows = range(_count_titles(schema, sample, reader), len(sample))

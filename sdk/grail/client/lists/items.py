@@ -13,7 +13,7 @@ from grail.client.lists.schema import EntryField, RowSchema
 from grail.contract.datatypes.abi.defined import Compound
 from grail.errors import InvalidInput
 from grail.user_input.short_repr import format_input
-from grail.user_input.tables.table import Table, normalize_name
+from grail.user_input.tables.table import InputTable, normalize_name
 
 
 def split_item(schema: RowSchema, item: Any) -> Sequence[Any]:
@@ -103,7 +103,7 @@ def flatten_nested_keys(schema: RowSchema, items: Iterable[Any]) -> Iterator[Any
             yield item
 
 
-def convert_named_rows(schema: RowSchema, table: Table) -> Table:
+def convert_named_rows(schema: RowSchema, table: InputTable) -> InputTable:
     """Give a header to a list of named tuples or dataclasses that have the names of columns."""
     known_names = schema.record_names or set(map(normalize_name, schema.names))
     records = []
@@ -117,10 +117,10 @@ def convert_named_rows(schema: RowSchema, table: Table) -> Table:
         if not is_named or (is_pair and len(schema.columns) > 2):
             return table
         records.append(named)
-    return Table.from_records(records) if records else table
+    return InputTable.from_records(records) if records else table
 
 
-def spread_value_column(schema: RowSchema, table: Table) -> Table:
+def spread_value_column(schema: RowSchema, table: InputTable) -> InputTable:
     """Give each field a column in rows such as `{"address": ..., "grant": {"amount": ...}}`."""
     labels = {normalize_name(column.name) for column in schema.values}
     if len(labels) < 2 or not table.rows or labels & set(map(normalize_name, table.names)):
@@ -138,5 +138,5 @@ def spread_value_column(schema: RowSchema, table: Table) -> Table:
         outer = dict(zip(map(" ".join, table.labels), cells, strict=False))
         inner = get_named_values(outer.pop(" ".join(table.labels[indices[0]]))) or {}
         records.append({**inner, **outer})
-    spread = Table.from_records(records)
+    spread = InputTable.from_records(records)
     return replace(table, rows=spread.rows, labels=spread.labels)

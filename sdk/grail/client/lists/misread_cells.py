@@ -11,7 +11,7 @@ from grail.client.lists.schema import EntryField, RowSchema
 from grail.contract.datatypes.abi.scalars import Integer, TextType
 from grail.errors import InvalidInput
 from grail.user_input.short_repr import format_input
-from grail.user_input.tables.table import Table, normalize_name
+from grail.user_input.tables.table import InputTable, normalize_name
 
 _SPLIT = re.compile(r"-?\d{1,3},\d{3}")
 
@@ -19,7 +19,7 @@ _SPLIT_AT_ZERO = re.compile(r"[-$€£]?\d{1,3},0\d\d(\.\d+)?")
 """No number of its own starts with a zero."""
 
 
-def check_split_numbers(table: Table, choice: Mapping[EntryField, int]) -> None:
+def check_split_numbers(table: InputTable, choice: Mapping[EntryField, int]) -> None:
     """Raise `InvalidInput` if `1,000` may fill two columns, the second unused or optional.
 
     `choice` has each field's column. `bob,1,050` is always rejected. `bob,1,500` is rejected only
@@ -48,7 +48,7 @@ def check_split_numbers(table: Table, choice: Mapping[EntryField, int]) -> None:
                 )
 
 
-def check_all_are_members(table: Table, choice: Mapping[EntryField, int]) -> None:
+def check_all_are_members(table: InputTable, choice: Mapping[EntryField, int]) -> None:
     """Raise `InvalidInput` if an unused column says `no` to a member of a set."""
     for index, name in enumerate(table.names):
         if index in choice.values():
@@ -64,7 +64,7 @@ def check_all_are_members(table: Table, choice: Mapping[EntryField, int]) -> Non
                     )
 
 
-def check_keys_are_no_row_labels(schema: RowSchema, table: Table, reader: CellReader) -> None:
+def check_keys_are_no_row_labels(schema: RowSchema, table: InputTable, reader: CellReader) -> None:
     """Raise `InvalidInput` if keys may be the row numbers of `orient="index"`, beside real ones."""
     if table.index_count and table.names[0] == "key":
         names = table.names[1:]
@@ -99,7 +99,7 @@ def check_keys_are_no_row_labels(schema: RowSchema, table: Table, reader: CellRe
             ).with_code("ambiguous_column")
 
 
-def check_record_forms_agree(schema: RowSchema, table: Table, reader: CellReader) -> None:
+def check_record_forms_agree(schema: RowSchema, table: InputTable, reader: CellReader) -> None:
     """Raise if a frame's columns `terms` and `terms.cliff` differ, since only the first is read."""
     names = table.names
     for record in schema.columns:

@@ -29,7 +29,7 @@ class MaxRequest:
     is_expired: bool = False
 
 
-class Payment(NamedTuple):
+class AssetMove(NamedTuple):
     """Units of an asset that a call moves, and whether the sender pays them."""
 
     asset: Asset
@@ -51,7 +51,7 @@ class MaxAmount:
     units: int
     stored: int
     is_all: bool
-    payment: Payment | None
+    payment: AssetMove | None
     waiting_units: int = 0
 
     @property

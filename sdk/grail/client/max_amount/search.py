@@ -13,7 +13,7 @@ from typing import cast
 
 from grail.client.guards.moved_tokens import SENDER
 from grail.client.max_amount.bisection import find_largest, find_plateau_start
-from grail.client.max_amount.request import MaxAmount, MaxRequest, Payment
+from grail.client.max_amount.request import AssetMove, MaxAmount, MaxRequest
 from grail.client.max_amount.trials import MapCell, MoveKey, Trial, Trials
 from grail.contract.compiled.description import Method
 from grail.contract.datatypes.abi.scalars import Integer
@@ -137,11 +137,11 @@ def _are_proportional(points: Sequence[tuple[int, int]]) -> bool:
     )
 
 
-def _find_payment(trials: Trials, amount: int, keys: Sequence[MoveKey]) -> Payment | None:
+def _find_payment(trials: Trials, amount: int, keys: Sequence[MoveKey]) -> AssetMove | None:
     """Return the one of these moves that pays an asset one for one, within 25 %."""
     moves = trials.get_moves(amount)
     for asset, party in sorted(keys, key=lambda key: abs(abs(moves[key]) - amount)):
         units = abs(moves[asset, party])
         if not isinstance(asset, MapCell) and abs(units - amount) <= amount // 4:
-            return Payment(asset, units, moves[asset, SENDER] < 0)
+            return AssetMove(asset, units, moves[asset, SENDER] < 0)
     return None

@@ -31,7 +31,7 @@ MapWrite = tuple[object, Sequence[int] | None, Sequence[int]]
 """What identifies an entry, and its numbers before and after a call, which are empty if absent."""
 
 
-class Effects(NamedTuple):
+class TrialEffects(NamedTuple):
     """What an accepted trial moves and writes, and its coins' fields in any comparable form."""
 
     moves: Iterable[Move]
@@ -39,18 +39,18 @@ class Effects(NamedTuple):
     writes: Sequence[MapWrite] = ()
 
 
-Trial = Callable[[int], Effects]
+Trial = Callable[[int], TrialEffects]
 """Runs the call with a number, and sends nothing. Raises `Unsatisfied` or `InvalidInput`."""
 
 
-class Acceptance(NamedTuple):
-    """A trial's `Effects`, with its moves summed by asset and party."""
+class AcceptedTrial(NamedTuple):
+    """A trial's `TrialEffects`, with its moves summed by asset and party."""
 
     moves: Counter[MoveKey]
     state: object
 
 
-class Rejection(NamedTuple):
+class RejectedTrial(NamedTuple):
     """A trial's error. `rule` is equal if the same rule has failed; `excess` says by how much."""
 
     error: GrailError
@@ -63,10 +63,10 @@ class Trials:
 
     def __init__(self, run_trial: Trial) -> None:
         self._run_trial = run_trial
-        self.accepted: dict[int, Acceptance] = {}
-        self.rejected: dict[int, Rejection] = {}
+        self.accepted: dict[int, AcceptedTrial] = {}
+        self.rejected: dict[int, RejectedTrial] = {}
 
-    def run(self, amount: int) -> Acceptance | None:
+    def run(self, amount: int) -> AcceptedTrial | None:
         """Try an amount, unless it was tried before. Returns None if it is rejected."""
         if amount in self.accepted or amount in self.rejected:
             return self.accepted.get(amount)
@@ -76,23 +76,23 @@ class Trials:
             rule = getattr(error, "line", 0), _NUMBER.sub("", str(error))
             is_rule = isinstance(error, Unsatisfied)
             excess = get_difference(error) if is_rule else get_shortfall(error)
-            self.rejected[amount] = Rejection(error, rule, excess)
+            self.rejected[amount] = RejectedTrial(error, rule, excess)
             return None
         moves = Counter[MoveKey]()
         for asset, party, units in effects.moves:
             moves[asset, party] += units
         for cell, units in _iter_debits(effects.writes):
             moves[cell, "map"] -= units
-        self.accepted[amount] = Acceptance(moves, (effects.state, effects.writes))
+        self.accepted[amount] = AcceptedTrial(moves, (effects.state, effects.writes))
         return self.accepted[amount]
 
     def count_in(self, lot: int) -> Trials:
         """Return trials by the number of lots, which are recorded here too."""
 
-        def run_lots(lots: int) -> Effects:
+        def run_lots(lots: int) -> TrialEffects:
             if not self.run(lots * lot):
                 raise self.rejected[lots * lot].error
-            return Effects((), None)
+            return TrialEffects((), None)
 
         return Trials(run_lots)
 

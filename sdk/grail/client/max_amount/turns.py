@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 import anyio
 
-from grail.client.max_amount.trials import Effects, Trial
+from grail.client.max_amount.trials import Trial, TrialEffects
 from grail.errors import InvalidInput, Unsatisfied
 
 TURN_SECONDS = 0.05
@@ -30,10 +30,10 @@ async def search_in_turns[T](search: Callable[[Trial], T], run_trial: Trial) -> 
 
     After a pause, the search starts again, and gets the results of its earlier trials from a cache.
     """
-    results = dict[int, Effects | Unsatisfied | InvalidInput]()
+    results = dict[int, TrialEffects | Unsatisfied | InvalidInput]()
     turn_end: float | None = None
 
-    def run_cached(amount: int) -> Effects:
+    def run_cached(amount: int) -> TrialEffects:
         nonlocal turn_end
         if amount not in results:
             if turn_end is None:

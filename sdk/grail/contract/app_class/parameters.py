@@ -40,7 +40,7 @@ from grail.contract.datatypes.declarations.methods import (
     get_parameter_names,
     locate_method,
 )
-from grail.contract.datatypes.declarations.positions import Position, resolve_traced_type
+from grail.contract.datatypes.declarations.positions import AnnotationPosition, resolve_traced_type
 from grail.contract.datatypes.declarations.type_hints import resolve_type_hints
 from grail.contract.datatypes.field_classes import FIELD_CLASSES, FIELD_TYPES
 from grail.contract.datatypes.list_fields import get_own_annotations
@@ -225,7 +225,7 @@ def _resolve_value_type(label: str, hint: Any, lengths: Sequence[Length] = ()) -
             check_record_constructors([FIELD_CLASSES[hint]])
     elif hint not in FIELD_CLASSES and hasattr(hint, "given"):  # a price, a secret or a note
         return hint
-    class_ = resolve_traced_type(hint, Position.PARAMETER, label, FIELD_CLASSES)
+    class_ = resolve_traced_type(hint, AnnotationPosition.PARAMETER, label, FIELD_CLASSES)
     # A description records `int`, `bool` and `str` under these names, which are part of its id.
     return hint if hint in (int, bool, str) else class_
 

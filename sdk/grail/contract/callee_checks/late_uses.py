@@ -24,7 +24,7 @@ from grail.contract.datatypes.declarations.app_values import AppId
 from grail.contract.datatypes.declarations.chosen_tokens import Chosen
 from grail.contract.datatypes.own_tokens import identity
 from grail.contract.datatypes.values import Id, Number, Owner, Token
-from grail.contract.execution.branches import Trial
+from grail.contract.execution.branches import TrialFacts
 from grail.contract.execution.traced.call import TracedCall
 from grail.contract.execution.traced.interfaces import OpenApps
 from grail.contract.execution.traced.other_apps import CompiledClass
@@ -169,7 +169,7 @@ def _list_interface_calls(run: TracedCall) -> Sequence[Any]:
 class _PathAnalysis:
     """One execution path. Two values are known to be equal if they are in the same register."""
 
-    def __init__(self, call: TracedCall, trial: Trial) -> None:
+    def __init__(self, call: TracedCall, trial: TrialFacts) -> None:
         self._call = call
         self._trial = trial
         self._register = trial.circuit.register

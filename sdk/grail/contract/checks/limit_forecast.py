@@ -133,7 +133,7 @@ class LimitForecast:
         """Try one forked path. That usually confirms an error, and saves tracing all others."""
         if self._layout.enums or merged_call.answered:
             return False  # such a method never forks, or has a search for its number of escrows
-        call = TracedCall(self._layout, branches.Trial(), trial=True)
+        call = TracedCall(self._layout, branches.TrialFacts(), trial=True)
         try:
             call.run(name)
         except Exception:  # noqa: BLE001 -- the compiler's search tells what the app's error means

@@ -13,7 +13,7 @@ from grail.contract.checks.sample_runs import REJECTED, CircuitRun
 from grail.contract.compiled.claims import Claim, Terms
 from grail.contract.compiled.description import Method
 from grail.contract.compiled.execution_paths import ExecutionPath, Outcome
-from grail.contract.execution.merging.flow import Log
+from grail.contract.execution.merging.flow import MergeLog
 from grail.contract.language.running import BRANCH_MESSAGE
 from grail.errors import RefusalKind
 from grail.zk import location
@@ -41,7 +41,7 @@ class _DecisionPoint(NamedTuple):
 class SampleCoverage:
     """The coverage goals of a method. A set of goals is a bit mask."""
 
-    def __init__(self, method: Method, logs: Sequence[Log], strings: Collection[str]) -> None:
+    def __init__(self, method: Method, logs: Sequence[MergeLog], strings: Collection[str]) -> None:
         """`logs` has each path's merge log, and `strings` the string literals of the app."""
         self._user_messages = {*strings, "does not hold"}
         self._sdk_goals = 0
@@ -65,7 +65,7 @@ class SampleCoverage:
     def _register_goal(self, goal: CoverageGoal) -> int:
         return self._bits.setdefault(goal, 1 << len(self._bits))
 
-    def _find_decision_points(self, path: ExecutionPath, log: Log) -> Iterator[_DecisionPoint]:
+    def _find_decision_points(self, path: ExecutionPath, log: MergeLog) -> Iterator[_DecisionPoint]:
         self.branch_goals |= self._register_goal(CoverageGoal(_ACCEPTED, variant=path.answers))
         branch_counts = Counter[object]()
         request_starts = {request.first for request in path.links.requests}
@@ -113,7 +113,7 @@ class SampleCoverage:
             return false_bit, true_bit
         return true_bit, false_bit
 
-    def _register_rule(self, claim: Claim, log: Log) -> tuple[int, int]:
+    def _register_rule(self, claim: Claim, log: MergeLog) -> tuple[int, int]:
         """Add a rule's goals, and return their bits: if it holds, and if not."""
         line = (claim.file, claim.line)
         false_bit = self._register_goal(CoverageGoal(f"the refusal {claim.message!r}", line))

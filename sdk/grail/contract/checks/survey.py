@@ -41,7 +41,7 @@ class Suspicion(Enum):
     """A dead rule, or a method that does not compile."""
 
 
-class Survey(LimitForecast):
+class LimitSurvey(LimitForecast):
     """One survey. `limit_work` explains `budget` and `counts_steps`."""
 
     def __init__(

@@ -17,7 +17,7 @@ from operator import sub
 from typing import NamedTuple
 
 from grail.errors import DecodeError, TooLarge
-from grail.zk.blocks import Block, R1csFile, Template
+from grail.zk.blocks import R1csFile, Template, TemplateInstance
 from grail.zk.program import OPERATION, ORIGIN, Op, ProgramFile, Routine, encode_operations
 from grail.zk.r1cs import TERM_BYTES
 from grail.zk.slices import ProgramReader
@@ -194,7 +194,7 @@ class _SumTable:
         self.wire_shift = shift
         self.uses.append(_pack_int32s(uses))
 
-    def add_block(self, block: Block) -> None:
+    def add_block(self, block: TemplateInstance) -> None:
         """Add the sums of a block. Only its first use depends on where the block is."""
         if block.template not in self._template_uses:
             table = _build_template_table(block.template)

@@ -16,7 +16,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Any
 
-from grail.contract.app_class.any_token.amounts import Amounts
+from grail.contract.app_class.any_token.amounts import HoldsLayout
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.circuits.compiler import CompiledApp
 from grail.contract.compiled.claims import Claim
@@ -65,7 +65,9 @@ class Method:
     paths: tuple[ExecutionPath | FailingPath, ...]
     defaults: Mapping[str, int] = field(default_factory=dict)
     """The default values of parameters."""
-    scope: parsing.Scope = field(default=parsing.NO_SCOPE, repr=False, compare=False, kw_only=True)
+    scope: parsing.AppTypeNames = field(
+        default=parsing.NO_SCOPE, repr=False, compare=False, kw_only=True
+    )
     """The app's own names, which the texts in `parameters` may use. The description sets it."""
     private: tuple[str, ...] = field(default=(), repr=False, kw_only=True)
     """The names of the parameters that are declared `Private`."""
@@ -303,7 +305,7 @@ class Description(Immutable):
     def __post_init__(self) -> None:
         coins = tuple(coin.name for coin in self.coins[1:])
         escrow = self.escrow
-        scope = parsing.Scope(coins, escrow.name if escrow else None, tuple(self.apps))
+        scope = parsing.AppTypeNames(coins, escrow.name if escrow else None, tuple(self.apps))
         methods: Any = copy(self.methods)  # of the same class: coverage marks it with an origin
         for name, method in methods.items():
             if method.scope != scope and name != DEPLOY:  # a deploy takes no coins
@@ -330,9 +332,9 @@ class Description(Immutable):
         return NO_CLASSES if self.python is None else self.python.author_classes
 
     @cached_property
-    def amounts(self) -> Amounts:
+    def amounts(self) -> HoldsLayout:
         """The position of each token among the amounts of each class of coins."""
-        return Amounts.of(coin.means for coin in self.coins)
+        return HoldsLayout.of(coin.means for coin in self.coins)
 
     @cached_property
     def identity(self) -> Mapping[str, int]:

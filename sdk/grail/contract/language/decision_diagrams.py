@@ -20,7 +20,7 @@ class TooComplex(OverLimit):
     """The formulas of one run take more than `MAX_STEPS`."""
 
 
-class _Node(NamedTuple):
+class _DiagramNode(NamedTuple):
     variable: int
     if_true: Formula
     if_false: Formula
@@ -30,15 +30,15 @@ class DecisionDiagram:
     """Builds formulas. The newest variable is at the root, so adding a condition is cheap."""
 
     def __init__(self) -> None:
-        self._nodes = [_Node(0, FALSE, FALSE), _Node(0, TRUE, TRUE)]
-        self._formulas: dict[_Node, Formula] = {}
+        self._nodes = [_DiagramNode(0, FALSE, FALSE), _DiagramNode(0, TRUE, TRUE)]
+        self._formulas: dict[_DiagramNode, Formula] = {}
         self._selections: dict[tuple[Formula, Formula, Formula], Formula] = {}
         self._variable_count = 0
 
     def add_variable(self) -> Formula:
         """Return a variable that is independent of all others."""
         self._variable_count += 1
-        return self._intern_node(_Node(self._variable_count, TRUE, FALSE))
+        return self._intern_node(_DiagramNode(self._variable_count, TRUE, FALSE))
 
     def and_(self, left: Formula, right: Formula) -> Formula:
         """`left and right`."""
@@ -71,14 +71,16 @@ class DecisionDiagram:
             nodes = [self._split_on_variable(operand, variable) for operand in operands]
             true_side = self.select(*(node.if_true for node in nodes))
             false_side = self.select(*(node.if_false for node in nodes))
-            self._selections[operands] = self._intern_node(_Node(variable, true_side, false_side))
+            self._selections[operands] = self._intern_node(
+                _DiagramNode(variable, true_side, false_side)
+            )
         return self._selections[operands]
 
-    def _split_on_variable(self, formula: Formula, variable: int) -> _Node:
+    def _split_on_variable(self, formula: Formula, variable: int) -> _DiagramNode:
         node = self._nodes[formula]
-        return node if node.variable == variable else _Node(variable, formula, formula)
+        return node if node.variable == variable else _DiagramNode(variable, formula, formula)
 
-    def _intern_node(self, node: _Node) -> Formula:
+    def _intern_node(self, node: _DiagramNode) -> Formula:
         if node.if_true == node.if_false:
             return node.if_true
         if node not in self._formulas:

@@ -28,7 +28,7 @@ from grail.contract.measure.recording import (
     fingerprint_app,
     format_class_origin,
 )
-from grail.contract.measure.traces import PathTracer, SourceLine, Trace
+from grail.contract.measure.traces import PathTrace, PathTracer, SourceLine
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.contract.pooled_app import PooledApp
 from grail.contract.reflection.class_lines import find_class_line
@@ -304,7 +304,7 @@ def _measure_method_coverage(
 
 def _measure_merged_branch_coverage(
     template: CoverageItem,
-    traces: Mapping[Branches, Trace],
+    traces: Mapping[Branches, PathTrace],
     tracer: PathTracer,
     outcome_counts: Mapping[tuple[Branches, int | None], int],
 ) -> Iterator[tuple[CoverageItem, HitCount]]:
@@ -330,7 +330,7 @@ def _is_excluded(source_line: SourceLine) -> bool:
     return PRAGMA.search(read_line(*source_line)) is not None
 
 
-def _describe_path(trace: Trace, paths: Sequence[Branches]) -> str:
+def _describe_path(trace: PathTrace, paths: Sequence[Branches]) -> str:
     """Name a path by the branches at which another path leaves it."""
     parts = []
     for index, ((_, line), condition_text) in trace.conditions.items():

@@ -21,7 +21,7 @@ from grail.contract.app_class.utxo_classes import Held, get_coin_units
 from grail.contract.compiled.description import Description
 from grail.contract.execution.traced.call import TracedCall
 from grail.contract.measure.other_apps import iter_used_apps
-from grail.contract.measure.traces import Trace
+from grail.contract.measure.traces import PathTrace
 from grail.protocol.charms.app import App, Contract, Data
 from grail.protocol.charms.fact_list import IN, OWN, AppRef, Name
 from grail.protocol.charms.public_inputs import Inputs, Row
@@ -83,7 +83,7 @@ class TxSizeEstimator:
     def _get_coin_kind(self, coin: Held) -> int:
         return self._kinds[type(coin).__name__]
 
-    def estimate_vbytes(self, call: Trace, action: str) -> int:
+    def estimate_vbytes(self, call: PathTrace, action: str) -> int:
         """Return the size for a run of a path. `action` is the path's name in the app's bundle."""
         outs = [self._build_coin_charms(call, coin) for coin in call.live]
         guarded_count = sum(call.taken.values())
@@ -189,7 +189,7 @@ class TxSizeEstimator:
             )
         return input_count
 
-    def _add_dynamic_tokens(self, call: Trace, outs: list[dict[App, Data]]) -> list[App]:
+    def _add_dynamic_tokens(self, call: PathTrace, outs: list[dict[App, Data]]) -> list[App]:
         """Add to the outputs the tokens that the call chooses, as if all differ. Returns them."""
         tokens: dict[object, App] = {}
         holdings = [
@@ -224,7 +224,7 @@ class TxSizeEstimator:
             if ref in amounts and amounts[ref].terms
         }
 
-    def _compute_sender_amount(self, call: Trace, ref: AppRef) -> Field:
+    def _compute_sender_amount(self, call: PathTrace, ref: AppRef) -> Field:
         """Return the units of a token that the sender gets. It is negative if the sender pays."""
         inflows = [
             units
@@ -247,7 +247,7 @@ class TxSizeEstimator:
         return sum(inflows, Field.constant(0)) - sum(outflows, Field.constant(0))
 
 
-def _iter_input_amounts(call: Trace, ref: AppRef) -> Iterator[tuple[int, Field]]:
+def _iter_input_amounts(call: PathTrace, ref: AppRef) -> Iterator[tuple[int, Field]]:
     """Yield the class of each guarded input, and its units of a token."""
     for kind, count in call.taken.items():
         for j in range(count):

@@ -29,7 +29,7 @@ SourceLine = tuple[str, int]
 """A file and a line."""
 
 
-class Trace(TracedCall):
+class PathTrace(TracedCall):
     """One run of an execution path.
 
     - `lines`: the app's lines that it ran.
@@ -44,7 +44,7 @@ class Trace(TracedCall):
     ) -> None:
         super().__init__(
             layout,
-            branches.Trial(),
+            branches.TrialFacts(),
             tuple(original_run.decisions),
             trial=True,
             places=original_run.places,
@@ -141,12 +141,12 @@ class PathTracer:
         """Return the first line of the statement that includes this line."""
         return self._statements.get((file, line), (file, line))
 
-    def trace_paths(self, name: str) -> dict[tuple[bool, ...], Trace]:
+    def trace_paths(self, name: str) -> dict[tuple[bool, ...], PathTrace]:
         """Return a method's paths that accept calls, by the results of their branches."""
         traces = {}
         for run in branches.list_successful_calls(
             branches.find_execution_paths(self._layout, name, trial=True)
         ):
-            trace = traces[tuple(run.decisions)] = Trace(self._layout, run, self._codes)
+            trace = traces[tuple(run.decisions)] = PathTrace(self._layout, run, self._codes)
             trace.run(name)
         return traces

@@ -13,7 +13,7 @@ from typing import Any, cast
 from bytecode import BinaryOp, Bytecode, Instr
 
 
-class Operation(Enum):
+class HookedOperation(Enum):
     """What a hook stands at."""
 
     # The hook gets a value, and returns its replacement.
@@ -40,7 +40,7 @@ class Operation(Enum):
 class HookSite:
     """An operation at a file and a line. `attribute` is the one that it reads or tests, if any."""
 
-    operation: Operation
+    operation: HookedOperation
     line: tuple[str, int]
     attribute: str = ""
 
@@ -130,16 +130,16 @@ class _InstructionRewriter:
         if operation := self._find_binary_operation():
             yield from self._emit_observer(operation, 2)
         if name in _COMPARISONS and self.next_name == "POP_TOP":
-            yield from self._emit_observer(Operation.UNUSED_COMPARISON, 0)
+            yield from self._emit_observer(HookedOperation.UNUSED_COMPARISON, 0)
         if name == "TO_BOOL" and self.previous.name not in _COMPARISONS:
             is_attribute = self.previous.name == "LOAD_ATTR"
             attribute = _get_loaded_name(self.previous) if is_attribute else ""
-            yield from self._emit_observer(Operation.TRUTH, 1, attribute)
+            yield from self._emit_observer(HookedOperation.TRUTH, 1, attribute)
         if name == "LOAD_ATTR" and self._is_compared_with_none():
             attribute = _get_loaded_name(self.instruction)
-            yield from self._emit_observer(Operation.NONE_TEST, 1, attribute)
-        elif operation is Operation.SUBSCRIPT and self._is_compared_with_none():
-            yield from self._emit_observer(Operation.NONE_TEST, 2)
+            yield from self._emit_observer(HookedOperation.NONE_TEST, 1, attribute)
+        elif operation is HookedOperation.SUBSCRIPT and self._is_compared_with_none():
+            yield from self._emit_observer(HookedOperation.NONE_TEST, 2)
 
     def _is_compared_with_none(self) -> bool:
         if self.next_name and _loads_none(self.following[0]):
@@ -153,19 +153,19 @@ class _InstructionRewriter:
             yield from self._emit_call_hooks(count)
         elif count := self._count_escaping_operands():
             yield self._build("BUILD_TUPLE", count)
-            yield from self._emit_hook(Operation.ESCAPE)
+            yield from self._emit_hook(HookedOperation.ESCAPE)
             yield self._build("UNPACK_SEQUENCE", count)
 
     def _emit_call_hooks(self, count: int) -> Iterator[Instr]:
         callee_depth = count + 2  # a null pointer or `self` is between the callee and its arguments
         yield self._build("COPY", callee_depth)
-        yield from self._emit_hook(Operation.CALLEE)
+        yield from self._emit_hook(HookedOperation.CALLEE)
         yield self._build("SWAP", callee_depth + 1)
         yield self._build("POP_TOP")
         if count and self.instruction.name != "CALL_FUNCTION_EX":
             yield self._build("COPY", callee_depth)
             yield self._build("BUILD_TUPLE", count + 1)
-            yield from self._emit_hook(Operation.ARGUMENTS)
+            yield from self._emit_hook(HookedOperation.ARGUMENTS)
             yield self._build("UNPACK_SEQUENCE", count)
 
     def _count_arguments(self) -> int | None:
@@ -205,7 +205,7 @@ class _InstructionRewriter:
         """Yield the instruction, or its replacement, and the hook for its result."""
         name = self.instruction.name
         if name == "UNARY_INVERT":
-            yield from self._emit_hook(Operation.INVERT)
+            yield from self._emit_hook(HookedOperation.INVERT)
         elif self._is_guard_of_inlined_builtin():
             yield self.instruction
             yield self._build("POP_TOP")
@@ -219,9 +219,9 @@ class _InstructionRewriter:
                 yield self._build("PUSH_NULL")
         else:
             yield self.instruction
-            is_subscript = self._find_binary_operation() is Operation.SUBSCRIPT
+            is_subscript = self._find_binary_operation() is HookedOperation.SUBSCRIPT
             if is_subscript or name in _CALLS or name == "LOAD_DEREF":
-                yield from self._emit_hook(Operation.VALUE)
+                yield from self._emit_hook(HookedOperation.VALUE)
 
     def _is_guard_of_inlined_builtin(self) -> bool:
         """Whether this tests that a name such as `all` is still the builtin.
@@ -239,30 +239,34 @@ class _InstructionRewriter:
         if instruction.name == "LOAD_GLOBAL":
             yield self._build("LOAD_GLOBAL", (False, name))
             if not prepares_call and name != "NotImplemented":  # no operator can return that
-                yield from self._emit_hook(Operation.VALUE)
+                yield from self._emit_hook(HookedOperation.VALUE)
         else:
-            yield from self._emit_hook(Operation.ATTRIBUTE, name)
+            yield from self._emit_hook(HookedOperation.ATTRIBUTE, name)
         if prepares_call:
             yield self._build("PUSH_NULL")
 
-    def _find_binary_operation(self) -> Operation | None:
+    def _find_binary_operation(self) -> HookedOperation | None:
         argument = cast(Any, self.instruction.arg)
         match self.instruction.name:
             case "COMPARE_OP":
-                return Operation.EQUALITY if argument.name[:2] in {"EQ", "NE"} else Operation.ORDER
+                return (
+                    HookedOperation.EQUALITY
+                    if argument.name[:2] in {"EQ", "NE"}
+                    else HookedOperation.ORDER
+                )
             case "IS_OP":
-                return Operation.IDENTITY
+                return HookedOperation.IDENTITY
             case "CONTAINS_OP":
-                return Operation.MEMBERSHIP
+                return HookedOperation.MEMBERSHIP
             case "BINARY_SUBSCR":
-                return Operation.SUBSCRIPT
+                return HookedOperation.SUBSCRIPT
             case "BINARY_OP":
                 is_subscript = BinaryOp(argument).name == "SUBSCR"  # since Python 3.14
-                return Operation.SUBSCRIPT if is_subscript else Operation.ARITHMETIC
+                return HookedOperation.SUBSCRIPT if is_subscript else HookedOperation.ARITHMETIC
         return None
 
     def _emit_observer(
-        self, operation: Operation, count: int, attribute: str = ""
+        self, operation: HookedOperation, count: int, attribute: str = ""
     ) -> Iterator[Instr]:
         for _ in range(count):
             yield self._build("COPY", count)
@@ -270,7 +274,7 @@ class _InstructionRewriter:
         yield from self._emit_hook(operation, attribute)
         yield self._build("POP_TOP")
 
-    def _emit_hook(self, operation: Operation, attribute: str = "") -> Iterator[Instr]:
+    def _emit_hook(self, operation: HookedOperation, attribute: str = "") -> Iterator[Instr]:
         yield self._build("LOAD_CONST", HookSite(operation, self.line, attribute))
         yield self._build("SWAP", 2)
         yield self._build("BINARY_OP", BinaryOp.MATRIX_MULTIPLY)

@@ -31,7 +31,7 @@ _FUNCTION_NODES = ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda
 _AUTORELOAD_CLASS = "__autoreload_class__"
 
 
-class Source(NamedTuple):
+class VerifiedSource(NamedTuple):
     """The verified source of a function."""
 
     text: str
@@ -42,7 +42,9 @@ class Source(NamedTuple):
     """The function's code with the positions of this text, if the running code has others."""
 
 
-def match_source(code: CodeType, text: str, qualname: str = "", hook: Any = None) -> Source | None:
+def match_source(
+    code: CodeType, text: str, qualname: str = "", hook: Any = None
+) -> VerifiedSource | None:
     """Find a function in a text. Of equal functions, the one with this `qualname` is preferred.
 
     `hook` is the loader that has compiled the function, if that loader may change code.
@@ -52,7 +54,9 @@ def match_source(code: CodeType, text: str, qualname: str = "", hook: Any = None
 
 
 @lru_cache(2048)
-def _match_source(code: CodeType, file: str, text: str, qualname: str, hook: Any) -> Source | None:
+def _match_source(
+    code: CodeType, file: str, text: str, qualname: str, hook: Any
+) -> VerifiedSource | None:
     with suppress(SyntaxError, ValueError), warnings.catch_warnings(action="ignore"):
         is_pytest = is_rewritten_by_pytest(code)
         if "marimo" in sys.modules and not is_pytest:
@@ -73,9 +77,9 @@ def _match_source(code: CodeType, file: str, text: str, qualname: str, hook: Any
             if (tree := find_definition(module, candidate)) is None:
                 continue
             if candidate == code or list_operations(candidate) == list_operations(code):
-                return Source(text, tree, None)
+                return VerifiedSource(text, tree, None)
             if _has_same_behavior(candidate, code) or _is_autoreloaded(code, module, tree):
-                return Source(text, tree, candidate)
+                return VerifiedSource(text, tree, candidate)
     return None
 
 

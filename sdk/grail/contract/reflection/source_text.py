@@ -26,7 +26,12 @@ from typing import Any
 
 from grail.contract.reflection.definition_order import Order, read_order, sort_attributes
 from grail.contract.reflection.instructions import iter_code_objects
-from grail.contract.reflection.source_match import Source, get_first_line, match_source, parse_text
+from grail.contract.reflection.source_match import (
+    VerifiedSource,
+    get_first_line,
+    match_source,
+    parse_text,
+)
 
 SOURCE_ATTRIBUTE = "__grail_source__"
 """The attribute of an app's class that holds its `Carried`."""
@@ -52,7 +57,9 @@ class Rewritten:
     original: CodeType
 
 
-def find_source(code: CodeType, module_globals: dict[str, Any] | None = None) -> Source | None:
+def find_source(
+    code: CodeType, module_globals: dict[str, Any] | None = None
+) -> VerifiedSource | None:
     """Return the source of a running function, or None if no known text compiles to it.
 
     With the function's globals, the text may come from its module's loader, as for a zip file.
@@ -252,7 +259,7 @@ def register_text(name: str, text: str) -> str:
     return file
 
 
-def relocate(function: FunctionType, source: Source | None) -> None:
+def relocate(function: FunctionType, source: VerifiedSource | None) -> None:
     """Give a function the lines of its source, by which errors and checks find its statements."""
     code = source.relocated if source else None
     if code is not None and code.co_freevars == function.__code__.co_freevars:

@@ -22,7 +22,7 @@ _LOOKUPS_BY_STRING = frozenset(
 
 
 @dataclass(frozen=True)
-class Statement:
+class SourceStatement:
     """A statement of a module or of a class. For a class itself, this is its header."""
 
     path: tuple[str, ...]
@@ -52,27 +52,27 @@ class Statement:
             elif isinstance(node, ast.FunctionDef | ast.ClassDef | ast.alias):  # under an `if`
                 names.add(getattr(node, "asname", None) or node.name)
             elif isinstance(node, ast.Expr) and node is not self.node and not is_main_block:
-                names |= Statement(self.path, "", node).names
+                names |= SourceStatement(self.path, "", node).names
         return names
 
 
 @lru_cache(32)
-def list_statements(text: str) -> list[Statement]:
+def list_statements(text: str) -> list[SourceStatement]:
     """Return the statements of a module and of its classes."""
     return list(_iter_statements(parse_text(text).body, ()))
 
 
-def _iter_statements(body: Sequence[ast.stmt], path: tuple[str, ...]) -> Iterator[Statement]:
+def _iter_statements(body: Sequence[ast.stmt], path: tuple[str, ...]) -> Iterator[SourceStatement]:
     for node in body:
         if isinstance(node, ast.ClassDef):
             header = map(ast.unparse, (*node.decorator_list, *node.bases, *node.keywords))
-            yield Statement(path, f"class {node.name}({', '.join(header)})", node)
+            yield SourceStatement(path, f"class {node.name}({', '.join(header)})", node)
             yield from _iter_statements(node.body, (*path, node.name))
         else:
-            yield Statement(path, ast.unparse(node), node)
+            yield SourceStatement(path, ast.unparse(node), node)
 
 
-def list_edited(old_text: str, new_text: str) -> list[Statement]:
+def list_edited(old_text: str, new_text: str) -> list[SourceStatement]:
     """Return the new text's last definition of each name whose definitions have changed."""
     if old_text == new_text:
         return []
@@ -80,8 +80,8 @@ def list_edited(old_text: str, new_text: str) -> list[Statement]:
     return [group[-1] for key, group in _group_by_name(new_text).items() if group != old.get(key)]
 
 
-def _group_by_name(text: str) -> dict[tuple[str, ...], list[Statement]]:
-    groups: dict[tuple[str, ...], list[Statement]] = {}
+def _group_by_name(text: str) -> dict[tuple[str, ...], list[SourceStatement]]:
+    groups: dict[tuple[str, ...], list[SourceStatement]] = {}
     for statement in list_statements(text):
         for name in sorted(statement.names):
             groups.setdefault((*statement.path, name), []).append(statement)
@@ -105,12 +105,12 @@ def list_read_globals(text: str) -> set[str]:
     return {each.get_name() for each in symbols if each.is_global() and each.is_referenced()}
 
 
-def find_used_names(names: Iterable[str], statements: Sequence[Statement]) -> set[str]:
+def find_used_names(names: Iterable[str], statements: Sequence[SourceStatement]) -> set[str]:
     """Return these names, and all names that their definitions use, directly or not."""
     return _follow_names({ANY_NAME, *names}, statements, ast.walk)
 
 
-def find_inputs(statement: Statement, statements: Sequence[Statement]) -> set[str]:
+def find_inputs(statement: SourceStatement, statements: Sequence[SourceStatement]) -> set[str]:
     """Return the names that a statement reads at import time, also through functions."""
     names = _find_inputs(statement, statements, reads_strings=False)
     # A string alone, as in `Trades("btc", "usd", "swap")`, reads nothing at import time.
@@ -120,7 +120,7 @@ def find_inputs(statement: Statement, statements: Sequence[Statement]) -> set[st
 
 
 def _find_inputs(
-    statement: Statement, statements: Sequence[Statement], *, reads_strings: bool
+    statement: SourceStatement, statements: Sequence[SourceStatement], *, reads_strings: bool
 ) -> set[str]:
     functions = [each for each in statements if isinstance(each.node, ast.FunctionDef)]
 
@@ -144,7 +144,9 @@ def _find_inputs(
 
 
 def _follow_names(
-    names: set[str], statements: Sequence[Statement], walk: Callable[[ast.AST], Iterable[ast.AST]]
+    names: set[str],
+    statements: Sequence[SourceStatement],
+    walk: Callable[[ast.AST], Iterable[ast.AST]],
 ) -> set[str]:
     pending = list(statements)
     while reached := [each for each in pending if each.names & names]:

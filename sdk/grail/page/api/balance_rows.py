@@ -8,18 +8,18 @@ from grail.display import format_amount
 from grail.page.public.session import is_visitor
 from grail.payments.balance_change import BalanceChange
 from grail.web.api import ApiCall
-from grail.web.error_texts import Reader
+from grail.web.error_texts import ErrorReader
 
 Row = tuple[str, str]
 
 
-def make_reader(call: ApiCall, *, in_btc: bool) -> Reader:
+def make_reader(call: ApiCall, *, in_btc: bool) -> ErrorReader:
     """Return the reader of a form, whose fields count zkBTC in BTC or in sats."""
-    return Reader(is_visitor(call.session), call.session.labels, in_btc)
+    return ErrorReader(is_visitor(call.session), call.session.labels, in_btc)
 
 
 def iter_amount_rows(
-    wallet: str, gets: Mapping[str, int], limits: Mapping[str, int], reader: Reader
+    wallet: str, gets: Mapping[str, int], limits: Mapping[str, int], reader: ErrorReader
 ) -> Iterator[Row]:
     """Yield the payments and then the receipts, each with its limit. No `wallet` means "you"."""
     pays, receives = (f"{wallet} pays", f"{wallet} gets") if wallet else ("you pay", "you get")

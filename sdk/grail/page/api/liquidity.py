@@ -40,7 +40,7 @@ from grail.page.api.values import (
 from grail.user_input.number_formats import read_typed_number
 from grail.user_input.short_repr import format_input
 from grail.web.api import ApiCall
-from grail.web.error_texts import Reader
+from grail.web.error_texts import ErrorReader
 
 OPEN_ENDS = {0: "0", math.inf: "∞"}
 """The ends of a range, as its fields show them."""
@@ -209,7 +209,7 @@ async def get_liquidity(call: ApiCall, query: LiquidityQuery) -> Liquidity:
 
 
 def _iter_position_rows(
-    position: results.LiquidityPosition, reader: Reader
+    position: results.LiquidityPosition, reader: ErrorReader
 ) -> Iterator[tuple[str, str]]:
     def format_pair(amounts: dict[str, int]) -> str:
         return "\n".join(reader.format_amount(n, name) for name, n in amounts.items())

@@ -99,7 +99,7 @@ async def get_network(call: ApiCall) -> Network:
     )
 
 
-def can_skip_days(network: site.Network | None) -> bool:
+def can_skip_days(network: site.PageConnection | None) -> bool:
     """Whether this is the user's own test network. A student must not move the class's time."""
     if network is None or not network.session.mines:
         return False
@@ -140,7 +140,7 @@ async def list_operators(call: ApiCall) -> list[Operator]:
     return [Operator(*item) for item in (await probe_operators(call.session)).items()]
 
 
-def get_operator_controls(network: site.Network | None) -> OperatorControls | None:
+def get_operator_controls(network: site.PageConnection | None) -> OperatorControls | None:
     """The controls of the operators; None if they do not run on this machine."""
     try:
         return cast(OperatorControls | None, getattr(network, "network", None))

@@ -44,7 +44,7 @@ from grail.payments.signing import OUTDATED
 from grail.types import OutPoint, Txid
 from grail.user_input import pasted_text
 from grail.web.api import ApiCall
-from grail.web.error_texts import Reader
+from grail.web.error_texts import ErrorReader
 
 STATUS_TEXTS = {
     CallState.RUNNING: "In progress.",
@@ -184,7 +184,7 @@ async def get_progress(call: ApiCall, query: ProgressQuery) -> Progress:
     return Progress(call.session.last_steps.get((wallet.script, query.key)))
 
 
-def summarize_call(session: Session, job: Outgoing, reader: Reader) -> str:
+def summarize_call(session: Session, job: Outgoing, reader: ErrorReader) -> str:
     """Say whose call this is, and what it would pay and get."""
     flow = build_flow(job.psbt.tx, session.ledger, session.labels)
     owner = next(filter(None, map(session.labels.owners.get, job.accounts)), "")
@@ -213,7 +213,7 @@ def summarize_call(session: Session, job: Outgoing, reader: Reader) -> str:
     return f"{title} ({text})" if text else title
 
 
-def summarize_progress(session: Session, progress: CallProgress, reader: Reader) -> str:
+def summarize_progress(session: Session, progress: CallProgress, reader: ErrorReader) -> str:
     """Say whose call of several transactions this is, and how much of it is paid."""
     record = progress.record
     owner = session.labels.owners.get(record.account)
@@ -221,7 +221,7 @@ def summarize_progress(session: Session, progress: CallProgress, reader: Reader)
     return f"{title} ({progress.describe(reader.format_amount)})"
 
 
-def summarize_pending(session: Session, call: PendingCall, reader: Reader) -> str:
+def summarize_pending(session: Session, call: PendingCall, reader: ErrorReader) -> str:
     """Return the summary of a call of one or several transactions."""
     if call.progress is None:
         return summarize_call(session, call.current.job, reader)
@@ -229,7 +229,11 @@ def summarize_pending(session: Session, call: PendingCall, reader: Reader) -> st
 
 
 def to_api_pending(
-    session: Session, script: bytes, call: PendingCall, calls: Sequence[PendingCall], reader: Reader
+    session: Session,
+    script: bytes,
+    call: PendingCall,
+    calls: Sequence[PendingCall],
+    reader: ErrorReader,
 ) -> Pending:
     """One of `calls` as the API reports it to the wallet with this script."""
 

@@ -55,7 +55,7 @@ from grail.user_input.basis_points import PER_WHOLE
 from grail.user_input.quantities import SLIPPAGE
 from grail.wallet.named_values import iter_labelled_owners
 from grail.web.api import ApiCall
-from grail.web.error_texts import Reader
+from grail.web.error_texts import ErrorReader
 
 
 class StepsWish(Paying, kw_only=True):
@@ -184,7 +184,7 @@ def _compute_limits(
     return limits
 
 
-def _format_step_rows(steps: Sequence[Preview], reader: Reader) -> list[tuple[str, str]]:
+def _format_step_rows(steps: Sequence[Preview], reader: ErrorReader) -> list[tuple[str, str]]:
     zkbtc = reader.get_unit("zkBTC")
     rows = []
     for number, step in enumerate(steps, 1):

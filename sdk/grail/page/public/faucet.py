@@ -46,7 +46,7 @@ class FaucetConnection(Protocol):
     def _faucet_without_block(self, to: str, sats: int, *, once: str | None = None) -> Receipt: ...
 
 
-class Faucet:
+class VisitorFaucet:
     """Pays its `offer` once to each address. The payments' keys are stored, and outlive a restart.
 
     Wallets are free, so it mines only with `automine`: one block for all payments to a visitor.

@@ -46,7 +46,7 @@ ANONYMOUS = ""
 """Stands for all browsers without a connected wallet."""
 
 
-class Quota(NamedTuple):
+class ConcurrencyQuota(NamedTuple):
     """How many things of one kind may be in progress at the same time."""
 
     name: str
@@ -55,16 +55,18 @@ class Quota(NamedTuple):
     anonymous: int = 0
 
 
-PROOFS = Quota("calls in progress", total=4, per_visitor=1)
-PLAY_CALLS = Quota("play wallets' calls in progress", total=120, per_visitor=3)
-REQUESTS = Quota("requests in progress", total=300, per_visitor=50, anonymous=150)
-LIVE_VIEWS = Quota("live views", total=300, per_visitor=8, anonymous=100)
+PROOFS = ConcurrencyQuota("calls in progress", total=4, per_visitor=1)
+PLAY_CALLS = ConcurrencyQuota("play wallets' calls in progress", total=120, per_visitor=3)
+REQUESTS = ConcurrencyQuota("requests in progress", total=300, per_visitor=50, anonymous=150)
+LIVE_VIEWS = ConcurrencyQuota("live views", total=300, per_visitor=8, anonymous=100)
 
 # A shared server also limits each IP address. Thirty visitors fit behind one, but it cannot take
 # all seats, streams, requests in progress or connections, nor all of those without a wallet.
 
-IP_REQUESTS = Quota("requests in progress from one IP address", REQUESTS.total, per_visitor=110)
-IP_LIVE_VIEWS = Quota("live views from one IP address", LIVE_VIEWS.total, per_visitor=70)
+IP_REQUESTS = ConcurrencyQuota(
+    "requests in progress from one IP address", REQUESTS.total, per_visitor=110
+)
+IP_LIVE_VIEWS = ConcurrencyQuota("live views from one IP address", LIVE_VIEWS.total, per_visitor=70)
 
 IP_VISITORS = 60
 """Maximum number of connected wallets that came from one IP address."""
@@ -83,9 +85,9 @@ ROOM_CONNECTIONS = 500
 
 
 class Slots:
-    """Enforces a `Quota` without waiting. Use it from one thread."""
+    """Enforces a `ConcurrencyQuota` without waiting. Use it from one thread."""
 
-    def __init__(self, quota: Quota) -> None:
+    def __init__(self, quota: ConcurrencyQuota) -> None:
         self._quota = quota
         self._used = Counter[str]()
 

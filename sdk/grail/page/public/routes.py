@@ -13,7 +13,7 @@ from grail.errors import GrailError, InvalidInput, Unavailable
 from grail.page.api.routes import ROUTES
 from grail.page.api.values import Receipt, open_local_wallet, to_api_receipt
 from grail.page.api.wallets import reword_for_payee
-from grail.page.public.faucet import Faucet
+from grail.page.public.faucet import VisitorFaucet
 from grail.page.public.limits import ANONYMOUS, Slots
 from grail.page.public.play_wallets import PlaySession
 from grail.page.public.session import WALLET_NAME
@@ -102,7 +102,7 @@ class VisitorNetwork:
     name: str
     address: str
     proofs: Slots
-    faucet: Faucet | None
+    faucet: VisitorFaucet | None
     search_limits: Sequence[RateLimit]
     waits: Waits
     offers_play_wallets: bool

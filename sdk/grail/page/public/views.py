@@ -28,7 +28,7 @@ from grail.web.hints import select_page_hint
 from grail.web.site import (
     PageRequest,
     PageResponse,
-    View,
+    PageView,
     render_section,
     render_unabbreviated,
     render_view_link,
@@ -143,7 +143,7 @@ def _render_play_notices(visitor: VisitorNetwork) -> list[Html]:
     return [terms, render_form_output(id="play-result")]
 
 
-def _add_visitor_toolbar(view: View) -> View:
+def _add_visitor_toolbar(view: PageView) -> PageView:
     async def render_for_visitor(request: PageRequest) -> PageResponse | str:
         try:
             response = await view.make(request)
@@ -162,16 +162,16 @@ def _add_visitor_toolbar(view: View) -> View:
 
 
 _VIEWS = (
-    View("/", _redirect_to_apps),
-    View("/apps", render_apps_page, menu="Apps"),
-    View("/apps/{name:path}", render_app_page),
-    View("/wallets", _render_own_wallet, menu="Wallet"),
-    View("/wallets/{name}", _render_own_wallet),
-    View("/chain", render_chain_page, menu="Chain"),
-    View("/blocks/{height}", render_block_page),
-    View("/transactions/{txid}", render_transaction_page),
-    View("/addresses/{address}", render_address_page),
-    View("/search", handle_search),
+    PageView("/", _redirect_to_apps),
+    PageView("/apps", render_apps_page, menu="Apps"),
+    PageView("/apps/{name:path}", render_app_page),
+    PageView("/wallets", _render_own_wallet, menu="Wallet"),
+    PageView("/wallets/{name}", _render_own_wallet),
+    PageView("/chain", render_chain_page, menu="Chain"),
+    PageView("/blocks/{height}", render_block_page),
+    PageView("/transactions/{txid}", render_transaction_page),
+    PageView("/addresses/{address}", render_address_page),
+    PageView("/search", handle_search),
 )
 
-PUBLIC_VIEWS: Sequence[View] = tuple(map(_add_visitor_toolbar, _VIEWS))
+PUBLIC_VIEWS: Sequence[PageView] = tuple(map(_add_visitor_toolbar, _VIEWS))

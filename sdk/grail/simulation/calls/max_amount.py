@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from grail.client.max_amount.search import find_max
-from grail.client.max_amount.trials import Effects
+from grail.client.max_amount.trials import TrialEffects
 from grail.contract.execution.plain.maps import get_map_reads, get_map_writes
 from grail.contract.execution.plain.operand_names import find_failed_operation
 from grail.contract.execution.plain.refusal import Refusal
@@ -29,7 +29,7 @@ def resolve_max(
     def insert_number(stored: int) -> list[Any]:
         return [*arguments[:position], stored, *arguments[position + 1 :]]
 
-    def run_trial(stored: int) -> Effects:
+    def run_trial(stored: int) -> TrialEffects:
         try:
             plan = QuotePlan(world, state, action, insert_number(stored), sender, show_prints=False)
         except Unsatisfied as error:
@@ -45,7 +45,7 @@ def resolve_max(
             for index, entries in enumerate(entries for tx in runs for entries in tx.maps)
             for key, row in get_map_writes(entries).items()
         ]
-        return Effects([*plan.iter_moves()], [tx.after for tx in runs], writes)
+        return TrialEffects([*plan.iter_moves()], [tx.after for tx in runs], writes)
 
     largest = find_max(state.app.outline.get_method(action), request, run_trial)
     return WrittenArguments(insert_number(largest.stored), arguments.parsed.with_max(largest))

@@ -1,4 +1,4 @@
 """The one reader of tables: prices, lists and maps from CSV, JSON, pandas and Python.
 
-`sources.read_table` returns a `table.Table`. It knows layouts, but not what a column means.
+`sources.read_table` returns a `table.InputTable`. It knows layouts, but not what a column means.
 """

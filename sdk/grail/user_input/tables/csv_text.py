@@ -10,7 +10,7 @@ from contextlib import suppress
 from itertools import islice
 
 from grail.errors import InvalidInput
-from grail.user_input.tables.table import SAMPLE_ROWS, Table, TableSpec, collect_rows
+from grail.user_input.tables.table import SAMPLE_ROWS, InputTable, TableSpec, collect_rows
 
 _DELIMITERS = ";\t,|"  # on a tie the semicolon wins, since "1,5" is a number in such files
 
@@ -20,7 +20,7 @@ _LOOSE_DELIMITERS = "= "
 _SAMPLE_LENGTH = 1 << 16
 
 
-def read_csv_text(text: str, spec: TableSpec) -> Table:
+def read_csv_text(text: str, spec: TableSpec) -> InputTable:
     """Return the rows that are not blank, with titles and the header. Raises `InvalidInput`."""
     if directive := re.match(r'"?sep=(.)"?(?=[\r\n])', text):  # Excel's way to name the delimiter
         text = text[directive.end() :]
@@ -30,12 +30,12 @@ def read_csv_text(text: str, spec: TableSpec) -> Table:
     return read_csv_rows(_iter_rows(text, delimiter), delimiter)
 
 
-def read_csv_rows(rows: Iterable[tuple[int, Sequence[str]]], delimiter: str = ",") -> Table:
+def read_csv_rows(rows: Iterable[tuple[int, Sequence[str]]], delimiter: str = ",") -> InputTable:
     """Make a table of each line's number and cells. Raises `TooLarge`."""
     stripped = ((line, [cell.strip() for cell in cells]) for line, cells in rows)
     filled = collect_rows(row for row in stripped if any(row[1]))
     lines = [line for line, _ in filled]
-    return Table([cells for _, cells in filled], lines, "line {}".format, delimiter=delimiter)
+    return InputTable([cells for _, cells in filled], lines, "line {}".format, delimiter=delimiter)
 
 
 def _choose_delimiter(sample: str, spec: TableSpec) -> str:

@@ -14,7 +14,7 @@ from grail.user_input.tables.table import (
     ABSENT,
     MAX_COLUMNS,
     SAMPLE_ROWS,
-    Table,
+    InputTable,
     TableSpec,
     collect_rows,
     is_row_numbering,
@@ -27,15 +27,15 @@ MAX_DEPTH = 6
 _HEADER_KEYS = ("columns", "columnnames", "cols", "fields", "headers", "header", "meta")
 
 
-def read_list(data: Iterable[Any]) -> Table:
+def read_list(data: Iterable[Any]) -> InputTable:
     """Read a list of dicts as a table with a header, and any other list as its items."""
     items = collect_rows(data)
     if items and _are_all(items, Mapping) and any(items):
-        return Table.from_records(items)
-    return Table.from_items(items)
+        return InputTable.from_records(items)
+    return InputTable.from_items(items)
 
 
-def read_dict(data: dict[Any, Any], spec: TableSpec, *, may_wrap: bool) -> Table:
+def read_dict(data: dict[Any, Any], spec: TableSpec, *, may_wrap: bool) -> InputTable:
     """Read a saved frame, or else the dict's items. With `may_wrap`, also search inside it.
 
     Of several tables, the one called `spec.name` is taken. Raises `InvalidInput`.
@@ -50,10 +50,10 @@ def read_dict(data: dict[Any, Any], spec: TableSpec, *, may_wrap: bool) -> Table
     table = _read_layout(data, spec, may_wrap=may_wrap)
     if table is None and may_wrap:
         table = _find_inner_table(data, spec)
-    return table or Table.from_dict(data)
+    return table or InputTable.from_dict(data)
 
 
-def _find_inner_table(document: dict[Any, Any], spec: TableSpec) -> Table | None:
+def _find_inner_table(document: dict[Any, Any], spec: TableSpec) -> InputTable | None:
     found = list(_iter_inner_tables(document, spec, ()))
     found = [(path, node) for path, node in found if path[-1] == spec.name] or found
     # A flat object beside rows describes them, as `{"row_count": 2}` does.
@@ -69,13 +69,13 @@ def _find_inner_table(document: dict[Any, Any], spec: TableSpec) -> Table | None
     if isinstance(node, dict):
         if spec.has_entries(document):  # the entries beside it would be lost
             return None
-        node = Table.from_dict(node)
+        node = InputTable.from_dict(node)
     return replace(read_list(node) if isinstance(node, list) else node, path=".".join(path))
 
 
 def _iter_inner_tables(
     node: dict[Any, Any], spec: TableSpec, path: tuple[str, ...]
-) -> Iterator[tuple[tuple[str, ...], Table | list[Any] | dict[Any, Any]]]:
+) -> Iterator[tuple[tuple[str, ...], InputTable | list[Any] | dict[Any, Any]]]:
     """Yield the path of each table, list of rows and flat object of entries."""
     for key, inner in node.items():
         inner_path = (*path, str(key))
@@ -90,7 +90,7 @@ def _iter_inner_tables(
                 yield from _iter_inner_tables(inner, spec, inner_path)
 
 
-def _read_layout(node: dict[Any, Any], spec: TableSpec, *, may_wrap: bool) -> Table | None:
+def _read_layout(node: dict[Any, Any], spec: TableSpec, *, may_wrap: bool) -> InputTable | None:
     """Return the table that a dict is. With `may_wrap`, it may also have a title or a status."""
     parts: dict[Any, Any] = {
         key: value for key, value in node.items() if isinstance(value, list | dict)
@@ -100,7 +100,7 @@ def _read_layout(node: dict[Any, Any], spec: TableSpec, *, may_wrap: bool) -> Ta
     if table := _read_split_series(node) or _read_split_frame(node) or _read_typed_rows(node):
         return table
     if spec.has_entries(parts):
-        return Table.from_dict(node)
+        return InputTable.from_dict(node)
     if _are_all(parts.values(), dict):
         return _read_dict_of_dicts(node, parts, spec, may_wrap=may_wrap)
     lists = {name: cells for name, cells in parts.items() if isinstance(cells, list)}
@@ -109,13 +109,13 @@ def _read_layout(node: dict[Any, Any], spec: TableSpec, *, may_wrap: bool) -> Ta
         return None
     is_named = _has_name(lists, spec) and (len(lists) > 1 or len(node) == 1)
     if is_named or (may_wrap and len(lists) == len(parts) and min(map(len, lists.values())) > 1):
-        return Table.from_rows(zip(*lists.values(), strict=True), lists)
+        return InputTable.from_rows(zip(*lists.values(), strict=True), lists)
     return None
 
 
 def _read_dict_of_dicts(
     node: dict[Any, Any], parts: dict[Any, dict[Any, Any]], spec: TableSpec, *, may_wrap: bool
-) -> Table | None:
+) -> InputTable | None:
     """Read `{name: {label: cell}}` or `{label: {name: cell}}`: pandas' "columns" and "index"."""
     first = next(iter(parts.values()))
     has_inner_names = _has_name(first, spec)
@@ -129,17 +129,19 @@ def _read_dict_of_dicts(
             return None
         labels = dict.fromkeys(label for column in parts.values() for label in column)
         rows = ([label, *(part.get(label, ABSENT) for part in parts.values())] for label in labels)
-        return Table.from_rows(rows, ["", *parts], index_count=1)
+        return InputTable.from_rows(rows, ["", *parts], index_count=1)
     is_table = len(parts) == len(node) and all(row.keys() == first.keys() for row in parts.values())
     has_row_numbers = _are_numbers_or_dates(parts) and not _are_numbers_or_dates(first)
     if not is_table or not (has_inner_names or has_row_numbers or (may_wrap and len(first) > 1)):
         return None
     if len(node) == 1 and (_has_rows(first) or spec.has_entries(first)):
         return None  # an object around a table
-    return Table.from_records([{"key": label} | row for label, row in node.items()], index_count=1)
+    return InputTable.from_records(
+        [{"key": label} | row for label, row in node.items()], index_count=1
+    )
 
 
-def _read_split_frame(node: Mapping[Any, Any]) -> Table | None:
+def _read_split_frame(node: Mapping[Any, Any]) -> InputTable | None:
     """Read names beside rows: pandas' "split" and "tight", and the answers of many SQL APIs."""
     lists = {
         normalize_name(key): value
@@ -162,7 +164,7 @@ def _read_split_frame(node: Mapping[Any, Any]) -> Table | None:
     return _add_index(rows, names, lists.get("index", []), lists.get("indexnames", []))
 
 
-def _read_split_series(node: Mapping[Any, Any]) -> Table | None:
+def _read_split_series(node: Mapping[Any, Any]) -> InputTable | None:
     if node.keys() != {"name", "index", "data"} or not _is_flat([node["name"]]):
         return None
     labels = node["index"]
@@ -176,25 +178,25 @@ def _read_split_series(node: Mapping[Any, Any]) -> Table | None:
 
 def _add_index(
     rows: Sequence[Sequence[Any]], names: list[Any], labels: list[Any], index_names: list[Any]
-) -> Table:
+) -> InputTable:
     """Put a frame's index before its columns, unless it only counts the rows."""
     if not rows or len(labels) != len(rows) or (is_row_numbering(labels) and not any(index_names)):
-        return Table.from_rows(rows, names)
+        return InputTable.from_rows(rows, names)
     levels = [label if isinstance(label, list | tuple) else [label] for label in labels]
     count = len(levels[0])
     indexed_rows = ([*label, *row] for label, row in zip(levels, rows, strict=True))
     index_names = index_names if len(index_names) == count else [""] * count
-    return Table.from_rows(indexed_rows, [*index_names, *names], count)
+    return InputTable.from_rows(indexed_rows, [*index_names, *names], count)
 
 
-def _read_typed_rows(node: Mapping[Any, Any]) -> Table | None:
+def _read_typed_rows(node: Mapping[Any, Any]) -> InputTable | None:
     """Read pandas' "table", or the dump of OpenZeppelin's `StandardMerkleTree`."""
     match node:
         case {"leafEncoding": list(types), "values": list(leaves)} if _are_all(leaves, dict):
             rows = [leaf.get("value") for leaf in leaves]
-            return Table.from_rows(rows, types) if types and _are_all(rows, list) else None
+            return InputTable.from_rows(rows, types) if types and _are_all(rows, list) else None
         case {"schema": {"fields": list()} as schema, "data": list(rows)} if _are_all(rows, dict):
-            table = Table.from_records(rows)
+            table = InputTable.from_records(rows)
             index_names = schema.get("primaryKey")
             if index_names == ["index"] and table.names[:1] == index_names:  # it had no name
                 table = replace(table, labels=[("",), *table.labels[1:]])

@@ -14,7 +14,7 @@ from grail.user_input.saved_files import decode_json_file
 from grail.user_input.short_repr import format_input
 from grail.user_input.tables.csv_text import read_csv_rows, read_csv_text
 from grail.user_input.tables.objects import read_dict, read_list
-from grail.user_input.tables.table import Table, TableSpec, is_row_numbering, make_label
+from grail.user_input.tables.table import InputTable, TableSpec, is_row_numbering, make_label
 from grail.user_input.text_files import decode_text
 
 MAX_FILE_BYTES = 32_000_000
@@ -32,7 +32,7 @@ _JSON = re.compile(r'\s*(\{\s*["}]|\[\s*(["\[{]|[\d\s,.]*\]\s*$))')
 _JSON_LINES = re.compile(r'\s*\{\s*".*\}[ \t\r]*\n\s*\{')
 
 
-def read_table(data: Any, spec: TableSpec) -> Table:
+def read_table(data: Any, spec: TableSpec) -> InputTable:
     """Read a path, an open file, a pandas object, a dict or any iterable of rows.
 
     Raises `InvalidInput` and `TooLarge`.
@@ -53,7 +53,7 @@ def read_table(data: Any, spec: TableSpec) -> Table:
     if hasattr(data, "line_num") and not hasattr(data, "fieldnames"):  # a `csv.reader`
         return read_csv_rows((data.line_num, cells) for cells in data)
     if hasattr(data, "items"):
-        return Table.from_dict(data)
+        return InputTable.from_dict(data)
     if hasattr(data, "tolist") and getattr(data, "ndim", None) != 0:  # an array, and no scalar
         return read_list(data.tolist())
     return read_list(data)
@@ -85,7 +85,7 @@ def _read_bytes(source: Any) -> bytes:
     return raw
 
 
-def _parse_file(raw: bytes, suffix: str, spec: TableSpec) -> Table:
+def _parse_file(raw: bytes, suffix: str, spec: TableSpec) -> InputTable:
     kind = next((kind for magic, kind in _BINARY_SIGNATURES.items() if raw.startswith(magic)), "")
     text = "" if kind else decode_text(raw, "the file", errors=spec.errors)
     if kind or "\0" in text:
@@ -107,7 +107,7 @@ def _parse_file(raw: bytes, suffix: str, spec: TableSpec) -> Table:
     return read_list(document)
 
 
-def _read_frame(frame: Any) -> Table:
+def _read_frame(frame: Any) -> InputTable:
     """Read a DataFrame. Its index gives the first columns, unless it only counts the rows."""
     index = frame.index
     is_counter = index.name is None and index.dtype.kind == "i" and is_row_numbering(index)
@@ -120,7 +120,7 @@ def _read_frame(frame: Any) -> Table:
         return f"row {row + 1} (index {format_input(row_labels[row], 70)})"
 
     labels = [make_label(column.name) for column in columns]
-    return Table(rows, range(len(rows)), format_location, labels, "the DataFrame", len(levels))
+    return InputTable(rows, range(len(rows)), format_location, labels, "the DataFrame", len(levels))
 
 
 def _list_cells(column: Any) -> list[Any]:

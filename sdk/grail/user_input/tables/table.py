@@ -69,7 +69,7 @@ class TableSpec:
 
 
 @dataclass(frozen=True)
-class Table:
+class InputTable:
     """The rows that a user gave. Those of a plain list or dict have one cell: the item.
 
     - `numbers`: each row's number in its source, which `format_location` turns into `line 3`.
@@ -93,24 +93,24 @@ class Table:
     @classmethod
     def from_rows(
         cls, rows: Iterable[Sequence[Any]], names: Iterable[object] = (), index_count: int = 0
-    ) -> Table:
+    ) -> InputTable:
         """Number these rows from 1. Raises `TooLarge`."""
         collected = collect_rows(rows)
         labels = [make_label(name) for name in names]
         return cls(collected, range(1, len(collected) + 1), labels=labels, index_count=index_count)
 
     @classmethod
-    def from_items(cls, items: Iterable[Any]) -> Table:
+    def from_items(cls, items: Iterable[Any]) -> InputTable:
         """Make a row of each item. Raises `TooLarge`."""
         return cls.from_rows((item,) for item in items)
 
     @classmethod
-    def from_dict(cls, data: Any) -> Table:
+    def from_dict(cls, data: Any) -> InputTable:
         """Make a row of each key with its value. Raises `TooLarge`."""
         return replace(cls.from_items(data.items()), is_dict=True)
 
     @classmethod
-    def from_records(cls, records: Sequence[Mapping[Any, Any]], index_count: int = 0) -> Table:
+    def from_records(cls, records: Sequence[Mapping[Any, Any]], index_count: int = 0) -> InputTable:
         """Make a column of each name in a list of dicts. Raises `InvalidInput`."""
         names = dict.fromkeys(name for record in records for name in record)
         if None in names:  # `csv.DictReader` puts further cells there
@@ -140,14 +140,14 @@ class Table:
         """Return a column's cells. A row that ends before it gives `ABSENT`."""
         return [cells[index] if index < len(cells) else ABSENT for cells in self.rows[rows]]
 
-    def select_rows(self, rows: Iterable[int]) -> Table:
+    def select_rows(self, rows: Iterable[int]) -> InputTable:
         """Return the table with only these rows."""
         kept = list(rows)
         return replace(
             self, rows=[self.rows[n] for n in kept], numbers=[self.numbers[n] for n in kept]
         )
 
-    def select_columns(self, indices: Sequence[int]) -> Table:
+    def select_columns(self, indices: Sequence[int]) -> InputTable:
         """Return the table with only these columns, which must be in ascending order."""
         return replace(
             self,
@@ -156,7 +156,7 @@ class Table:
             index_count=sum(n < self.index_count for n in indices),
         )
 
-    def split_header(self, candidates: Iterable[int], score: Callable[[str], int]) -> Table:
+    def split_header(self, candidates: Iterable[int], score: Callable[[str], int]) -> InputTable:
         """Take one of these rows of CSV as the header, and drop the titles above it.
 
         A row of several cells wins over a title, and then the first whose cells `score` highest.

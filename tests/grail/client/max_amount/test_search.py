@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from grail.client.guards.moved_tokens import SENDER
 from grail.client.max_amount.request import MaxRequest
 from grail.client.max_amount.search import find_max
-from grail.client.max_amount.trials import Effects
+from grail.client.max_amount.trials import TrialEffects
 from grail.contract.compiled.description import Method
 from grail.contract.datatypes.abi.scalars import U64
 from grail.contract.language.failed_operation import (
@@ -39,7 +39,7 @@ def search(get_payment, ceiling=None):
 
     def run_trial(amount):
         tried.append(amount)
-        return Effects([(None, SENDER, get_payment(amount))], None)
+        return TrialEffects([(None, SENDER, get_payment(amount))], None)
 
     return find_max(METHOD, MaxRequest("amount", ceiling), run_trial), tried
 

@@ -9,7 +9,7 @@ from grail.client.guards.moved_tokens import SENDER
 from grail.client.max_amount import turns
 from grail.client.max_amount.request import MaxRequest
 from grail.client.max_amount.search import find_max
-from grail.client.max_amount.trials import Effects
+from grail.client.max_amount.trials import TrialEffects
 from grail.contract.compiled.description import Method
 from grail.contract.datatypes.abi.scalars import U64
 from grail.errors import Unsatisfied
@@ -30,7 +30,7 @@ def make_trial(log, maximum):
         log.append(amount)
         if amount > maximum:
             raise Unsatisfied("too much")
-        return Effects([(None, SENDER, amount)], None)
+        return TrialEffects([(None, SENDER, amount)], None)
 
     return run_trial
 

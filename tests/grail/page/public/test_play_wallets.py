@@ -20,7 +20,7 @@ from grail.bitcoin.network import SIGNET
 from grail.errors import ChainFull, InvalidInput, QuorumNotReached, Refused
 from grail.node.cluster_limits import MAX_CLUSTER_COUNT
 from grail.page.public import limits
-from grail.page.public.faucet import Faucet
+from grail.page.public.faucet import VisitorFaucet
 from grail.page.public.play_wallets import derive_play_account
 from grail.page.public.server import PublicPage
 from grail.page.public.session import VisitorSession
@@ -540,7 +540,9 @@ def test_V6_an_unsent_transfer_locks_nobody_out_after_a_restart_with_another_off
 
 
 def test_a_token_that_cannot_be_paid_does_not_withhold_the_sats(page, monkeypatch):
-    monkeypatch.setattr(Faucet, "_transfer", AsyncMock(side_effect=InvalidInput("fee too high")))
+    monkeypatch.setattr(
+        VisitorFaucet, "_transfer", AsyncMock(side_effect=InvalidInput("fee too high"))
+    )
     visitor = VisitorClient(page).play()
     assert len(visitor.post("faucet")["warnings"]) == len(OPTIONS["faucet_tokens"])
     assert visitor.read_holdings() == {"sats": FAUCET_SATS}

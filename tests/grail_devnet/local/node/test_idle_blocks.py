@@ -17,14 +17,14 @@ from grail.wallet.ledger import Ledger
 from grail_devnet.local.node import blocks
 from grail_devnet.local.node.answers import raw_block
 from grail_devnet.local.node.blocks import NOBODY, NULL, idle_coinbase, idle_txids, subsidy
-from grail_devnet.local.node.chain import Chain
+from grail_devnet.local.node.chain import LocalChain
 from grail_devnet.local.node.rules import Rejected
 from grail_devnet.local.node.transport import MemoryNodeTransport, NodeHere
 
 NOW = 1_800_000_000
 
 
-def told(chain: Chain) -> list[object]:
+def told(chain: LocalChain) -> list[object]:
     """Everything that a chain says about its blocks."""
     return [
         [(raw_block(b), b.hash, b.height, b.time, b.median, b.number) for b in chain.blocks],
@@ -39,7 +39,7 @@ def told(chain: Chain) -> list[object]:
 @settings(max_examples=sample_size(40))
 @given(st.lists(st.lists(st.integers(NOW, NOW + 20), max_size=40), max_size=4))
 def test_a_run_has_the_same_blocks_as_single_steps(runs: list[list[int]]) -> None:
-    fast, plain = Chain(), Chain()
+    fast, plain = LocalChain(), LocalChain()
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(blocks, "HALVING", 1)  # the reward ends at height 33
         for nows in runs:
@@ -114,7 +114,7 @@ def test_a_ledger_that_skips_idle_blocks_knows_the_same(
 
 @given(st.lists(st.lists(st.integers(-1, 9), max_size=15), max_size=4), st.booleans())
 def test_the_times_of_a_run_are_those_of_its_blocks_one_by_one(runs, rising) -> None:
-    together, alone = Chain(), Chain()
+    together, alone = LocalChain(), LocalChain()
     now = together.tip.time
     for steps in [[1] * 12, *runs]:
         nows = [now := now + (abs(step) + 1 if rising else step) for step in steps]

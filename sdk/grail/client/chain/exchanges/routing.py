@@ -23,7 +23,7 @@ from grail.client.chain.exchanges.markets import (
     snapshot_market,
 )
 from grail.client.chain.max_amount.whole_balance import resolve_amount
-from grail.client.chain.together.steps import Step, StepSender
+from grail.client.chain.together.steps import ChainStep, StepSender
 from grail.client.exchanges.hop_cost import estimate_hop_cost
 from grail.client.exchanges.market import Quotes, get_pair_sales
 from grail.client.exchanges.paths import (
@@ -192,12 +192,12 @@ async def swap_along(wallet: Payer, order: Order, options: SendOptions) -> SwapR
     size = await resolve_amount(wallet, order.written_size, order.give, intent, is_trade=True)
     order = replace(order, size=size.initial_units)
 
-    def build_steps() -> list[Step]:
+    def build_steps() -> list[ChainStep]:
         nonlocal order
         order = replace(order, size=size.measure())
         quotes.append(quote := order.quote(load_markets(), session.ledger.height, quotes))
         return [
-            Step(
+            ChainStep(
                 app,
                 *build_swap_call(app, hop.side, hop.give, fill.offered, hop.market),
                 {sales[index].amount: Source(index - 1, names[index])} if index else {},

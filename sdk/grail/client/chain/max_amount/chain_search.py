@@ -9,7 +9,7 @@ from functools import partial
 from grail.client.arguments.app_arguments import Arguments
 from grail.client.max_amount.request import MaxAmount
 from grail.client.max_amount.search import find_max
-from grail.client.max_amount.trials import Effects, Trial
+from grail.client.max_amount.trials import Trial, TrialEffects
 from grail.client.max_amount.turns import search_in_turns
 from grail.client.results.call_moves import iter_call_moves
 from grail.display import format_amount
@@ -87,7 +87,7 @@ class MaxSearch:
 
 
 def _make_trial(call: AppCall, parameter: str, funding: Purse) -> Trial:
-    def run_trial(stored: int) -> Effects:
+    def run_trial(stored: int) -> TrialEffects:
         asked = replace(call.asked, private={**call.asked.private, parameter: stored})
         planned = draft_app_call(call.app, asked, funding, call.script_of)
         _check_fee_reserve(planned, funding)
@@ -97,7 +97,7 @@ def _make_trial(call: AppCall, parameter: str, funding: Purse) -> Trial:
             for index, each in enumerate(calls)
             for write in each.outcome.writes
         ]
-        return Effects([*iter_call_moves(planned)], [*map(_list_fields, calls)], writes)
+        return TrialEffects([*iter_call_moves(planned)], [*map(_list_fields, calls)], writes)
 
     return run_trial
 

@@ -19,7 +19,7 @@ from grail.client.chain.liquidity.calls import (
 from grail.client.chain.liquidity.providers import read_provider
 from grail.client.chain.together.after_steps import show_after_steps, split_earlier_steps
 from grail.client.chain.together.repeated_calls import iter_app_states_before
-from grail.client.chain.together.steps import Step, plan_steps_on_credit, show_to_next_step
+from grail.client.chain.together.steps import ChainStep, plan_steps_on_credit, show_to_next_step
 from grail.client.liquidity.provider import Provider
 from grail.client.liquidity.results import LiquidityQuote
 from grail.client.liquidity.steps import run_now, run_yielding
@@ -45,7 +45,7 @@ class ChainLiquidityStep:
         self._script = wallet.account.script
         self._sized_at: object = None
 
-    async def plan(self, steps: Sequence[Step], plans: Sequence[Planned]) -> Step:
+    async def plan(self, steps: Sequence[ChainStep], plans: Sequence[Planned]) -> ChainStep:
         """Return the step if it passes all guards. See `LiquidityStep.plan`.
 
         `steps` and `plans` are the block's earlier ones.
@@ -63,7 +63,7 @@ class ChainLiquidityStep:
         self._quote = await run_yielding(self.call.plan(self.provider, plan_request, earlier))
         return replace(self._make_step(), sizer=self)
 
-    def _read_confirmed_after(self, steps: Sequence[Step]) -> Provider | None:
+    def _read_confirmed_after(self, steps: Sequence[ChainStep]) -> Provider | None:
         """Return the pool as the earlier steps would leave it without others' unconfirmed calls."""
         if self._app.find_main_utxo_before_others() is None:
             return None
@@ -73,7 +73,7 @@ class ChainLiquidityStep:
             return None
         return read_provider(show_after_steps(self._app, plans, in_block=True), self._script)
 
-    def plan_repeat(self, tx: Tx, plans: Sequence[Planned]) -> Step | None:
+    def plan_repeat(self, tx: Tx, plans: Sequence[Planned]) -> ChainStep | None:
         """Return the step as a published transaction had it, or None if that had no such step."""
         gained_shares = self._count_gained_shares(tx)
         for app_as_found in iter_app_states_before(self._app, tx):
@@ -100,10 +100,10 @@ class ChainLiquidityStep:
         )
         return received - paid
 
-    def _make_step(self) -> Step:
+    def _make_step(self) -> ChainStep:
         method = self._app.description.get_method(self._quote.action)
         arguments = self._app.reader.read(method, self._quote.arguments, {})
-        return Step(self._app, method, arguments, words=self.call.words)
+        return ChainStep(self._app, method, arguments, words=self.call.words)
 
     def resize(self, app: AsyncDeployedApp, read_output: Callable[[Source], int]) -> Arguments:
         """See `StepSizer`."""

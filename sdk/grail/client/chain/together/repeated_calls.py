@@ -17,7 +17,7 @@ from grail.client.app_results import find_spent_coins
 from grail.client.arguments.private_arguments import blind_inputs
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.app_reader import AppReader
-from grail.client.chain.together.steps import Step
+from grail.client.chain.together.steps import ChainStep
 from grail.client.together.linked import list_tokens, rename_tokens
 from grail.draft.app_call import AppOnChain
 from grail.draft.escrow import OpenEscrow, Terms
@@ -34,7 +34,12 @@ from grail.wallet.tx_stages import list_stages
 
 
 def identify_steps(
-    wallet: Payer, name: str, steps: Sequence[Step], once: str | None, *, is_prefix: bool = False
+    wallet: Payer,
+    name: str,
+    steps: Sequence[ChainStep],
+    once: str | None,
+    *,
+    is_prefix: bool = False,
 ) -> Sequence[object]:
     """Return the identity of a block's steps. With `is_prefix`, more steps may follow.
 
@@ -53,12 +58,12 @@ def identify_steps(
     return [step.identity for step in steps]
 
 
-def _blind_step(step: Step, wallet: Payer) -> Step:
+def _blind_step(step: ChainStep, wallet: Payer) -> ChainStep:
     inputs = blind_inputs(step.method, step.arguments.private, wallet.account)
     return replace(step, arguments=replace(step.arguments, private=inputs))
 
 
-def _spell_identities(steps: Sequence[Step], labels: Labels) -> Iterator[Sequence[object]]:
+def _spell_identities(steps: Sequence[ChainStep], labels: Labels) -> Iterator[Sequence[object]]:
     """Yield the steps' identity for each combination of names that their linked tokens have had."""
     formulas = [formula for step in steps for formula in step.links.values()]
     ids = {token for formula in formulas for token in list_tokens(formula)}

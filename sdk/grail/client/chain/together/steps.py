@@ -96,7 +96,7 @@ class StepSizer(Protocol):
 
 
 @dataclass(frozen=True)
-class Step:
+class ChainStep:
     """One action in a transaction with several actions.
 
     - `links`: for each parameter that follows earlier steps, the formula of its value.
@@ -156,7 +156,11 @@ def _draft_calls(
 
 
 def plan_steps_on_credit(
-    wallet: Payer, steps: Sequence[Step], *, in_block: bool = False, after: Sequence[Planned] = ()
+    wallet: Payer,
+    steps: Sequence[ChainStep],
+    *,
+    in_block: bool = False,
+    after: Sequence[Planned] = (),
 ) -> list[Planned]:
     """Plan each step by itself, as if the wallet could pay for it, and give it its stage.
 
@@ -181,7 +185,7 @@ def plan_steps_on_credit(
             return source.extract_from_result(app.result_of(planned))
         return int(app.make_decoder(planned.app).gets(planned).get(source.token, 0))
 
-    def plan_step(step: Step, sees_earlier: bool) -> tuple[Planned, StepReach]:
+    def plan_step(step: ChainStep, sees_earlier: bool) -> tuple[Planned, StepReach]:
         earlier_plans = [*after, *plans] if sees_earlier else []
         app = show_after_steps(step.app, earlier_plans, in_block=in_block)
         if step.sizer is None or in_block:
@@ -235,7 +239,7 @@ def list_opened_coins(planned: Planned) -> list[CoinId]:
     return opened
 
 
-def list_step_coins(step: Step) -> list[CoinId]:
+def list_step_coins(step: ChainStep) -> list[CoinId]:
     """Return the guarded coins among a step's arguments: its app's, and then those of others."""
     arguments = step.arguments
     coins = [CoinId(step.app.contract, handle.kind, handle.serial) for handle in arguments.coins]
@@ -270,7 +274,9 @@ def _find_reach(planned: Planned) -> StepReach:
     )
 
 
-def plan_funded_transaction(wallet: Payer, steps: Sequence[Step], funding: Purse) -> list[Planned]:
+def plan_funded_transaction(
+    wallet: Payer, steps: Sequence[ChainStep], funding: Purse
+) -> list[Planned]:
     """Plan the one transaction of all steps. Raises the errors of `wallet.use`."""
     plans = plan_steps_on_credit(wallet, steps)
     try:
@@ -299,7 +305,7 @@ def plan_funded_transaction(wallet: Payer, steps: Sequence[Step], funding: Purse
 
 
 def _draft_funded(
-    session: Session, steps: Sequence[Step], plans: Sequence[Planned], funding: Purse
+    session: Session, steps: Sequence[ChainStep], plans: Sequence[Planned], funding: Purse
 ) -> list[Planned]:
     """Draft one transaction of steps whose plans on credit are these."""
 
@@ -343,7 +349,7 @@ def _spends_own_output(plans: Sequence[Planned]) -> bool:
 
 
 def check_step_risks(
-    steps: Sequence[Step],
+    steps: Sequence[ChainStep],
     plans: Sequence[Planned],
     accepted: AcceptedRisks | None,
     seen_warnings: set[str] | None = None,
@@ -355,7 +361,7 @@ def check_step_risks(
     return tuple(risks)
 
 
-def check_no_private_step(steps: Sequence[Step], plans: Sequence[Planned]) -> None:
+def check_no_private_step(steps: Sequence[ChainStep], plans: Sequence[Planned]) -> None:
     """Raise `InvalidInput` if the last step would put a private call into a staged transaction."""
     for index in list_newly_staged([plan.stage for plan in plans]):
         app = steps[index].app
@@ -364,7 +370,7 @@ def check_no_private_step(steps: Sequence[Step], plans: Sequence[Planned]) -> No
         check_step_is_not_private(label, call)
 
 
-def quote_planned_steps(steps: Sequence[Step], plans: Sequence[Planned]) -> Quoted:
+def quote_planned_steps(steps: Sequence[ChainStep], plans: Sequence[Planned]) -> Quoted:
     """The combined result of all planned steps, except those with a `sizer`. See `sum_quotes`."""
     quotes = []
     new_coins = list[CoinId]()
@@ -382,7 +388,7 @@ def quote_planned_steps(steps: Sequence[Step], plans: Sequence[Planned]) -> Quot
     return replace(quote, sender=plans[0].sender, pools=main_outpoints)
 
 
-def compute_step_gains(steps: Sequence[Step], plans: Sequence[Planned]) -> list[Gain]:
+def compute_step_gains(steps: Sequence[ChainStep], plans: Sequence[Planned]) -> list[Gain]:
     """What each planned step gives the sender."""
     pairs = zip(steps, plans, strict=True)
     return [
@@ -404,13 +410,13 @@ class StepSender:
     name: str
     identity: Sequence[object]
     actions: Sequence[tuple[AsyncDeployedApp, str]]
-    steps: Callable[[], Sequence[Step]]
+    steps: Callable[[], Sequence[ChainStep]]
     limits: TotalLimits
     deadline: int | None = None
     remainder: Callable[[Assembled], str] | None = None
     signer_note: Callable[[], str] = str
     _plans: Sequence[Planned] = ()
-    _drafts: list[tuple[Sequence[Step], Sequence[Planned]]] = field(default_factory=list)
+    _drafts: list[tuple[Sequence[ChainStep], Sequence[Planned]]] = field(default_factory=list)
     _seen_warnings: set[str] = field(default_factory=set)
     gains: Sequence[Gain] = ()
     """What each step gave, once the transaction is sent."""
@@ -529,7 +535,9 @@ class StepSender:
     def _label(self) -> str:
         return " + ".join(f"{app.name} {action}" for app, action in self.actions)
 
-    def _check_front_running(self, steps: Sequence[Step], quote: Quoted, slippage: int) -> None:
+    def _check_front_running(
+        self, steps: Sequence[ChainStep], quote: Quoted, slippage: int
+    ) -> None:
         """Raise `Refused` (StaleTip) if others have just moved a price (see `JUST_MOVED`)."""
         if all(step.app.find_main_utxo_before_others() is None for step in steps):
             return
@@ -546,7 +554,7 @@ class StepSender:
             self.limits.compare(confirmed_quote, quote, self._label, slippage, advice=advice)
             self._check_rises(steps, confirmed_quote, quote)
 
-    def _check_rises(self, steps: Sequence[Step], expected: Quoted, current: Quoted) -> None:
+    def _check_rises(self, steps: Sequence[ChainStep], expected: Quoted, current: Quoted) -> None:
         """Reject a doubtful rise, unless the user has seen a preview, which limits both ways."""
         if self.limits.previewed is None and any(step.shown is None for step in steps):
             slippage = self.limits.slippage or 0

@@ -27,7 +27,7 @@ class Other(NamedTuple):
 TokenPosition = int | Other
 
 
-class Amounts(NamedTuple):
+class HoldsLayout(NamedTuple):
     """The layout of an app's `holds`: their minimum length, and each kind's token fields.
 
     The pool holds the shares of the apps in its `app_fields` as a guarded coin holds its tokens.
@@ -38,7 +38,7 @@ class Amounts(NamedTuple):
     app_fields: Sequence[int] = ()
 
     @classmethod
-    def of(cls, types: Iterable[Iterable[str]]) -> Amounts:
+    def of(cls, types: Iterable[Iterable[str]]) -> HoldsLayout:
         """Read the names of each kind's types, as `CoinClass.means` has them."""
         kinds = [parse_field_types(tuple(names)) for names in types]
         token_fields = []
@@ -97,7 +97,7 @@ class Amounts(NamedTuple):
 class TokenOrder(NamedTuple):
     """The order of one call's amounts: those of the main UTXO, with `tokens` before the sats."""
 
-    amounts: Amounts
+    amounts: HoldsLayout
     tokens: Numbers
 
     def holds(self, coin: CoinNumbers) -> Numbers:

@@ -26,7 +26,7 @@ from grail.contract.audit.views import (
 )
 from grail.contract.datatypes.values import Condition, Number, Signed, Wide, as_condition, where
 from grail.contract.reflection import source
-from grail.contract.reflection.bytecode_hooks import HookSite, Operation, insert_hooks
+from grail.contract.reflection.bytecode_hooks import HookedOperation, HookSite, insert_hooks
 from grail.contract.reflection.instructions import iter_code_objects
 from grail.runtime.code_origin import (
     APP_CODE,
@@ -112,20 +112,20 @@ class InvariantEvaluator:
 
     def _make_hook(self, site: HookSite) -> Callable[[Any], Any]:
         match site.operation:
-            case Operation.VALUE:
+            case HookedOperation.VALUE:
                 return _adapt_value
-            case Operation.CALLEE if self._checker:
+            case HookedOperation.CALLEE if self._checker:
                 watch = partial(self._checker.watch_quantifier, site, self._adapt_callee)
                 return self._checker.track_hook(watch)
-            case Operation.CALLEE:
+            case HookedOperation.CALLEE:
                 return self._adapt_callee
-            case Operation.ARGUMENTS:
+            case HookedOperation.ARGUMENTS:
                 return self._adapt_arguments
-            case Operation.ESCAPE:
+            case HookedOperation.ESCAPE:
                 return _unwrap_operands
-            case Operation.INVERT:
+            case HookedOperation.INVERT:
                 return _invert
-            case Operation.ATTRIBUTE:
+            case HookedOperation.ATTRIBUTE:
                 read = self._make_attribute_reader(site.attribute)
                 if self._checker and site.attribute in LOOKUP_METHODS:
                     watch = partial(self._checker.watch_lookup_method, site, read)

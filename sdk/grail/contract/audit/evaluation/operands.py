@@ -20,7 +20,7 @@ from grail.contract.audit.view_values import decode_view_value
 from grail.contract.audit.views import View, is_changed_coin, is_required_field
 from grail.contract.datatypes.values import NOBODY, Owner, Token
 from grail.contract.language.doubts import Doubt
-from grail.contract.reflection.bytecode_hooks import HookSite, Operation
+from grail.contract.reflection.bytecode_hooks import HookedOperation, HookSite
 from grail.contract.reflection.source_text import read_line
 
 _KEY_METHODS = frozenset({"get", "has", "count", "index"})
@@ -65,16 +65,16 @@ class OperandChecker:
 
     def make_hook(self, site: HookSite) -> Callable[[tuple[Any, ...]], None]:
         """Return the function that checks the operands at a site."""
-        checks: Mapping[Operation, Callable[..., None]] = {
-            Operation.EQUALITY: self._check_equality,
-            Operation.IDENTITY: self._check_identity,
-            Operation.ORDER: self._check_numeric,
-            Operation.ARITHMETIC: self._check_numeric,
-            Operation.MEMBERSHIP: self._check_membership,
-            Operation.SUBSCRIPT: self._check_subscript,
-            Operation.TRUTH: self._check_truth,
-            Operation.NONE_TEST: self._check_none_test,
-            Operation.UNUSED_COMPARISON: self._report_unused,
+        checks: Mapping[HookedOperation, Callable[..., None]] = {
+            HookedOperation.EQUALITY: self._check_equality,
+            HookedOperation.IDENTITY: self._check_identity,
+            HookedOperation.ORDER: self._check_numeric,
+            HookedOperation.ARITHMETIC: self._check_numeric,
+            HookedOperation.MEMBERSHIP: self._check_membership,
+            HookedOperation.SUBSCRIPT: self._check_subscript,
+            HookedOperation.TRUTH: self._check_truth,
+            HookedOperation.NONE_TEST: self._check_none_test,
+            HookedOperation.UNUSED_COMPARISON: self._report_unused,
         }
         check = checks[site.operation]
         return self.track_hook(lambda operands: check(site, *operands))
@@ -218,7 +218,7 @@ class OperandChecker:
             sides = {kinds.classify_value(self._chain, side) for side in (left, right)}
             # `a < b` visits each pair of owners once, and `NOBODY` among them is 0.
             is_sorting = len(sides) == 1 or (kinds.OWNER in sides and not (left and right))
-            if site.operation is Operation.ORDER and is_sorting:
+            if site.operation is HookedOperation.ORDER and is_sorting:
                 return
             for kind in sides & {kinds.OWNER, kinds.TOKEN}:
                 hint = "for an amount, write self.holds(token) or step.gets(who, token)"

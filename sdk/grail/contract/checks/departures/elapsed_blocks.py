@@ -10,8 +10,8 @@ from grail.contract.app_class.utxo_classes import get_fields, get_maps
 from grail.contract.checks.departures.operations import (
     Invocation,
     Opcode,
-    Operation,
     SourcePath,
+    TracedOperation,
     collect_inputs,
     collect_reachable,
 )
@@ -23,12 +23,12 @@ _CLOCKS = frozenset({"height", "last_block", "blocks_since_last"})
 _PAYMENTS = "tx.pay_in", "tx.pay_out", "tx.mint", "tx.burn", "tx.mint_share", "tx.buy_shares"
 
 
-def _list_reads(path: SourcePath) -> list[Operation]:
+def _list_reads(path: SourcePath) -> list[TracedOperation]:
     attributes = (op for op in path.operations if op.opcode is Opcode.ATTRIBUTE)
     return [op for op in attributes if op.name == "blocks_since_last"]
 
 
-def _list_running_totals(value: Operation) -> list[Operation]:
+def _list_running_totals(value: TracedOperation) -> list[TracedOperation]:
     """Return the stores in which a value replaces a field that it is computed from: an index."""
     inputs = {op.key for op in collect_inputs(value)}
     return [
@@ -40,17 +40,17 @@ def _list_running_totals(value: Operation) -> list[Operation]:
     ]
 
 
-def _is_only_source(value: Operation, store: Operation) -> bool:
+def _is_only_source(value: TracedOperation, store: TracedOperation) -> bool:
     """Return False for an increment, to which the store adds the field's old value."""
     field, new_value = store.operands
     others = collect_reachable(new_value, lambda op: [] if op is value else op.inputs)
     return all(op.key != field.key for op in others)
 
 
-def _collect_derived(read: Operation) -> set[Operation]:
+def _collect_derived(read: TracedOperation) -> set[TracedOperation]:
     """Return what is computed from a count. A running total is right however often it grows."""
 
-    def list_uses(value: Operation) -> list[Operation]:
+    def list_uses(value: TracedOperation) -> list[TracedOperation]:
         if value.opcode in (Opcode.COMPARISON, Opcode.STORE):
             return []
         return _list_running_totals(value) or value.uses
@@ -58,7 +58,7 @@ def _collect_derived(read: Operation) -> set[Operation]:
     return collect_reachable(read, list_uses)
 
 
-def _find_reader(read: Operation) -> tuple[Invocation, ast.AST]:
+def _find_reader(read: TracedOperation) -> tuple[Invocation, ast.AST]:
     """Return where a count is read. For a helper that only returns it, that is its call."""
     dependents = collect_reachable(read, lambda op: op.uses)
     storing = {op.invocation for op in dependents if op.opcode is Opcode.STORE}
@@ -72,7 +72,7 @@ def _find_reader(read: Operation) -> tuple[Invocation, ast.AST]:
     return invocation, node
 
 
-def _collect_targets(read: Operation) -> dict[ast.AST, Hashable]:
+def _collect_targets(read: TracedOperation) -> dict[ast.AST, Hashable]:
     """Return for each assignment or payment that uses a count, which entry or payee gets it."""
     derived = _collect_derived(read)
     targets: dict[ast.AST, frozenset[Hashable]] = {}
@@ -89,7 +89,7 @@ def _collect_targets(read: Operation) -> dict[ast.AST, Hashable]:
     return dict(targets)
 
 
-def _is_repeated_accrual(first: Operation, second: Operation) -> bool:
+def _is_repeated_accrual(first: TracedOperation, second: TracedOperation) -> bool:
     first_invocation, first_node = _find_reader(first)
     second_invocation, second_node = _find_reader(second)
     if first_node is not second_node or first_invocation is second_invocation:
@@ -162,7 +162,7 @@ def find_skipped_reads(
                 )
 
 
-def _belongs_to_one_user(value: Operation, code: AppCode) -> bool:
+def _belongs_to_one_user(value: TracedOperation, code: AppCode) -> bool:
     """Return whether this reads a coin parameter, or a map entry that the caller selects."""
     classes: Any = code.classes
     if value.opcode is Opcode.ITEM or value.is_call("get", "pop", "setdefault"):

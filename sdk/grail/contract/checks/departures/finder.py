@@ -15,8 +15,8 @@ from grail.contract.app_class.utxo_classes import (
 from grail.contract.checks.departures import elapsed_blocks, quotients
 from grail.contract.checks.departures.operations import (
     Opcode,
-    Operation,
     SourcePath,
+    TracedOperation,
     collect_reachable,
 )
 from grail.contract.checks.departures.source_paths import Trees, list_source_paths
@@ -48,10 +48,12 @@ def list_actions_paying_both_ways(code: AppCode) -> list[str]:
     ]
 
 
-def find_exact_refunds(code: AppCode, action: str) -> Iterator[tuple[Operation, Operation]]:
+def find_exact_refunds(
+    code: AppCode, action: str
+) -> Iterator[tuple[TracedOperation, TracedOperation]]:
     """Yield an action's only two payments of a token, if they cancel. A trace finds more."""
     for path in list_source_paths(code, _parse_functions(code), action):
-        payments_by_token: dict[int, list[Operation]] = {}
+        payments_by_token: dict[int, list[TracedOperation]] = {}
         for op in path.operations:
             token = op.get_argument(0, "token")
             if token and op.is_call("tx.pay_in", "tx.pay_out", "tx.leave", "tx.buy_shares"):
@@ -144,7 +146,7 @@ def _find_overbooked_deposits(path: SourcePath) -> Iterator[Doubt]:
                 )
 
 
-def _is_python_bool(test: Operation) -> bool:
+def _is_python_bool(test: TracedOperation) -> bool:
     if test.operator in {"Eq", "NotEq"}:
         return any(
             side.opcode is Opcode.COLLECTION or isinstance(side.constant, tuple | list)

@@ -36,9 +36,9 @@ class Invocation:
     function: FunctionType
     caller: Invocation | None = None
     call_nodes: tuple[ast.AST, ...] = ()
-    variables: ChainMap[str, Operation] = field(default_factory=ChainMap)
-    values: dict[ast.AST, Operation] = field(default_factory=dict)
-    result: Operation | None = None
+    variables: ChainMap[str, TracedOperation] = field(default_factory=ChainMap)
+    values: dict[ast.AST, TracedOperation] = field(default_factory=dict)
+    result: TracedOperation | None = None
 
     def locate(self, node: ast.AST) -> tuple[str, int]:
         """Return the file and the line of one of the function's nodes."""
@@ -46,7 +46,7 @@ class Invocation:
 
 
 @dataclass(eq=False, repr=False, slots=True)
-class Operation:
+class TracedOperation:
     """An operation and its result. Operations with the same `key` compute the same value.
 
     `name` is that of the attribute, the parameter, the callee, or the operator's class in `ast`.
@@ -54,14 +54,14 @@ class Operation:
 
     opcode: Opcode
     name: str
-    operands: tuple[Operation, ...]
-    keywords: dict[str, Operation]
+    operands: tuple[TracedOperation, ...]
+    keywords: dict[str, TracedOperation]
     key: int
     node: ast.AST
     invocation: Invocation
     constant: Any = None
-    receiver: Operation | None = None
-    uses: list[Operation] = field(default_factory=list)
+    receiver: TracedOperation | None = None
+    uses: list[TracedOperation] = field(default_factory=list)
 
     @property
     def line(self) -> tuple[str, int]:
@@ -74,12 +74,12 @@ class Operation:
         return self.name if self.opcode in (Opcode.ARITHMETIC, Opcode.COMPARISON) else ""
 
     @property
-    def inputs(self) -> list[Operation]:
+    def inputs(self) -> list[TracedOperation]:
         """The operands, the keyword arguments, and the object whose method is called."""
         return [*self.operands, *self.keywords.values(), *filter(None, [self.receiver])]
 
     @property
-    def access_chain(self) -> list[Operation]:
+    def access_chain(self) -> list[TracedOperation]:
         """For `a.b[c]`, the operations `a.b[c]`, `a.b` and `a`."""
         chain = [self]
         while chain[-1].opcode in (Opcode.ATTRIBUTE, Opcode.ITEM):
@@ -95,7 +95,7 @@ class Operation:
         """Return whether this calls a function or a method with one of these names."""
         return self.opcode is Opcode.CALL and self.name in names
 
-    def get_argument(self, position: int, name: str) -> Operation | None:
+    def get_argument(self, position: int, name: str) -> TracedOperation | None:
         """Return an argument of a call."""
         return self.operands[position] if position < len(self.operands) else self.keywords.get(name)
 
@@ -108,16 +108,16 @@ BranchSite = tuple[ast.AST, ...]
 class SourcePath:
     """The operations of one execution path, in order, and the side that it takes at each branch."""
 
-    operations: list[Operation] = field(default_factory=list)
+    operations: list[TracedOperation] = field(default_factory=list)
     sides: dict[BranchSite, bool] = field(default_factory=dict)
-    branches: dict[BranchSite, Operation] = field(default_factory=dict)
-    zeros: list[Operation] = field(default_factory=list)
+    branches: dict[BranchSite, TracedOperation] = field(default_factory=dict)
+    zeros: list[TracedOperation] = field(default_factory=list)
     """The values that a rule or a branch has shown to be 0."""
 
 
 def collect_reachable(
-    start: Operation, list_neighbors: Callable[[Operation], list[Operation]]
-) -> set[Operation]:
+    start: TracedOperation, list_neighbors: Callable[[TracedOperation], list[TracedOperation]]
+) -> set[TracedOperation]:
     """Return an operation, its neighbors, their neighbors, and so on."""
     reached = set()
     pending = [start]
@@ -128,6 +128,6 @@ def collect_reachable(
     return reached
 
 
-def collect_inputs(operation: Operation) -> set[Operation]:
+def collect_inputs(operation: TracedOperation) -> set[TracedOperation]:
     """Return an operation, and all from which it is computed."""
     return collect_reachable(operation, lambda op: op.inputs)

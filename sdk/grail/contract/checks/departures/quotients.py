@@ -12,8 +12,8 @@ from types import FunctionType
 from grail.contract.checks.departures.operations import (
     Invocation,
     Opcode,
-    Operation,
     SourcePath,
+    TracedOperation,
     collect_inputs,
     collect_reachable,
 )
@@ -46,7 +46,7 @@ def find_rounding_mistakes(
             yield Doubt(line, problem, _suggest_explicit_rounding(quotient))
 
 
-def _is_quotient(value: Operation) -> bool:
+def _is_quotient(value: TracedOperation) -> bool:
     if value.is_call("mul_div"):
         return len(value.operands) == 3 and not any(
             flag.constant is not False for flag in value.keywords.values()
@@ -54,7 +54,7 @@ def _is_quotient(value: Operation) -> bool:
     return value.operator == "FloorDiv" and value.operands[1].constant != 1
 
 
-def _is_exact(quotient: Operation, path: SourcePath) -> bool:
+def _is_exact(quotient: TracedOperation, path: SourcePath) -> bool:
     """Recognize `n * (n + 1) // 2`, and a factor that is a multiple of the divisor on this path."""
     *dividends, divisor = quotient.operands
     factors = {factor for dividend in dividends for factor in _collect_factors(dividend)}
@@ -67,17 +67,17 @@ def _is_exact(quotient: Operation, path: SourcePath) -> bool:
     return any(value.key in keys and _is_multiple(step, divisor) for value, step in remainders)
 
 
-def _collect_factors(product: Operation) -> set[Operation]:
+def _collect_factors(product: TracedOperation) -> set[TracedOperation]:
     return collect_reachable(product, lambda op: op.inputs if op.operator == "Mult" else [])
 
 
-def _is_multiple(value: Operation, divisor: Operation) -> bool:
+def _is_multiple(value: TracedOperation, divisor: TracedOperation) -> bool:
     if isinstance(value.constant, int) and isinstance(divisor.constant, int) and divisor.constant:
         return value.constant % divisor.constant == 0
     return value.key == divisor.key
 
 
-def _differ_by_odd(left: Operation, right: Operation) -> bool:
+def _differ_by_odd(left: TracedOperation, right: TracedOperation) -> bool:
     """Return whether one of two values is always even, and the other odd."""
     odd_terms = set[int]()
     for term, _ in (*_list_terms(left), *_list_terms(right)):
@@ -88,14 +88,14 @@ def _differ_by_odd(left: Operation, right: Operation) -> bool:
     return odd_terms == {_CONSTANT_TERM}
 
 
-def _is_from_divmod(quotient: Operation) -> bool:
+def _is_from_divmod(quotient: TracedOperation) -> bool:
     return quotient.operator == "FloorDiv" and isinstance(quotient.node, ast.Call)
 
 
-def _is_unsigned(quotient: Operation, signed_names: Collection[str]) -> bool:
+def _is_unsigned(quotient: TracedOperation, signed_names: Collection[str]) -> bool:
     """Return False for a signed number and for Python's own `int`, which are never rounded up."""
 
-    def list_operands(op: Operation) -> list[Operation]:
+    def list_operands(op: TracedOperation) -> list[TracedOperation]:
         is_transparent = op.opcode in (Opcode.ARITHMETIC, Opcode.ITEM, Opcode.COLLECTION)
         return op.inputs if is_transparent or op.is_call(*_SIGN_PRESERVING) else []
 
@@ -113,7 +113,7 @@ def _is_unsigned(quotient: Operation, signed_names: Collection[str]) -> bool:
 
 
 def _explain_rounding_up(
-    quotient: Operation, path: SourcePath, views: Collection[FunctionType]
+    quotient: TracedOperation, path: SourcePath, views: Collection[FunctionType]
 ) -> str:
     prefix = f"tx.pay_in rounds `{ast.unparse(quotient.node)}` up"
     if _is_rounding_idiom(quotient):
@@ -147,13 +147,13 @@ def _explain_rounding_up(
     return ""
 
 
-def _find_product_with_divisor(quotient: Operation) -> Operation | None:
+def _find_product_with_divisor(quotient: TracedOperation) -> TracedOperation | None:
     factors = {quotient.key, quotient.operands[-1].key}
     products = (use for use in quotient.uses if use.name in {"Mult", "mul_div"})
     return next((op for op in products if {a.key for a in op.operands[:2]} == factors), None)
 
 
-def _explain_rounding_down(quotient: Operation) -> str:
+def _explain_rounding_down(quotient: TracedOperation) -> str:
     if quotient.uses[0].is_call("tx.pay_in") or _is_rounding_idiom(quotient):
         return ""
     if _is_from_divmod(quotient) or not all(
@@ -168,7 +168,7 @@ def _explain_rounding_down(quotient: Operation) -> str:
     )
 
 
-def _list_terms(value: Operation, sign: int = 1) -> list[tuple[Operation, int]]:
+def _list_terms(value: TracedOperation, sign: int = 1) -> list[tuple[TracedOperation, int]]:
     """Return a sum, its partial sums and its terms, each with its sign."""
     terms = [(value, sign)]
     for term, term_sign in terms:  # grows
@@ -181,7 +181,7 @@ def _list_terms(value: Operation, sign: int = 1) -> list[tuple[Operation, int]]:
     return terms
 
 
-def _sum_terms(value: Operation, *subtrahends: Operation) -> Counter[int]:
+def _sum_terms(value: TracedOperation, *subtrahends: TracedOperation) -> Counter[int]:
     """Return the coefficient of each term of a difference, by its key."""
     coefficients = Counter[int]()
     negative_terms = (term for other in subtrahends for term in _list_terms(other, -1))
@@ -193,7 +193,7 @@ def _sum_terms(value: Operation, *subtrahends: Operation) -> Counter[int]:
     return coefficients
 
 
-def _is_rounding_idiom(quotient: Operation) -> bool:
+def _is_rounding_idiom(quotient: TracedOperation) -> bool:
     """Recognize `(a + b - 1) // b` and `(a + b // 2) // b`, in any order of their terms."""
     if quotient.operator != "FloorDiv":
         return False
@@ -213,7 +213,7 @@ def _is_rounding_idiom(quotient: Operation) -> bool:
     return False
 
 
-def _suggest_explicit_rounding(quotient: Operation) -> str:
+def _suggest_explicit_rounding(quotient: TracedOperation) -> str:
     ceil_div, u64 = (
         name if source.resolve_name(quotient.invocation.function, name) else f"grail.{name}"
         for name in ("ceil_div", U64.__name__)
@@ -241,7 +241,7 @@ def _suggest_explicit_rounding(quotient: Operation) -> str:
     return f"write `{ceiling}` to round up, or `{floor}` for Python's result"
 
 
-def _find_original_dividend(quotient: Operation, node: ast.BinOp) -> ast.AST | None:
+def _find_original_dividend(quotient: TracedOperation, node: ast.BinOp) -> ast.AST | None:
     """Return the `a` of `(a + b - 1) // b`, if it is one expression there."""
     for part in ast.walk(node.left):
         value = quotient.invocation.values.get(part)

@@ -21,8 +21,8 @@ from grail.contract.checks.departures.operations import (
     BranchSite,
     Invocation,
     Opcode,
-    Operation,
     SourcePath,
+    TracedOperation,
 )
 from grail.contract.datatypes.declarations.app_code import AppCode
 from grail.contract.datatypes.declarations.methods import is_action
@@ -140,13 +140,13 @@ class _PathWalker:
         opcode: Opcode,
         node: ast.AST,
         name: str = "",
-        operands: Sequence[Operation] = (),
+        operands: Sequence[TracedOperation] = (),
         *,
-        keywords: dict[str, Operation] | None = None,
+        keywords: dict[str, TracedOperation] | None = None,
         constant: object = None,
-        receiver: Operation | None = None,
-    ) -> Operation:
-        operation = Operation(
+        receiver: TracedOperation | None = None,
+    ) -> TracedOperation:
+        operation = TracedOperation(
             opcode,
             name,
             (*operands,),
@@ -174,11 +174,13 @@ class _PathWalker:
         self.path.operations.append(operation)
         return operation
 
-    def _record_constant(self, node: ast.AST, value: object, *bound: Operation) -> Operation:
+    def _record_constant(
+        self, node: ast.AST, value: object, *bound: TracedOperation
+    ) -> TracedOperation:
         function = source.unwrap_function(value)
         if function is None or function not in self._trees:
             return self._record(Opcode.CONSTANT, node, constant=value)
-        definition = function, self._trees[function], ChainMap[str, Operation]()
+        definition = function, self._trees[function], ChainMap[str, TracedOperation]()
         bound = () if isinstance(value, staticmethod) else bound
         if isinstance(value, classmethod) and not bound:
             bound = (self._record(Opcode.UNKNOWN, node),)
@@ -272,7 +274,9 @@ class _PathWalker:
             if all(self._decide(test, self._evaluate(test)) for test in getattr(loop, "ifs", ())):
                 yield from self._iter_rounds(inner_loops) if inner_loops else [None]
 
-    def _assign(self, target: ast.expr, value: Operation, place: Operation | None = None) -> None:
+    def _assign(
+        self, target: ast.expr, value: TracedOperation, place: TracedOperation | None = None
+    ) -> None:
         match target:
             case ast.Name(name):
                 self._invocation.variables[name] = value
@@ -291,18 +295,18 @@ class _PathWalker:
                     self._write_counts[place.field_name] += 1
 
     @staticmethod
-    def _forget_items(changed: Operation | None) -> None:
+    def _forget_items(changed: TracedOperation | None) -> None:
         if changed and changed.opcode is Opcode.COLLECTION:
             changed.opcode = Opcode.UNKNOWN
 
     # ---- branches
 
-    def _require(self, node: ast.AST, test: Operation) -> None:
+    def _require(self, node: ast.AST, test: TracedOperation) -> None:
         if not self._decide(node, test, can_fork=False):
             raise _PathRejected
 
     def _decide(
-        self, node: ast.AST, test: Operation, *, default: bool = True, can_fork: bool = True
+        self, node: ast.AST, test: TracedOperation, *, default: bool = True, can_fork: bool = True
     ) -> bool:
         """Return the side that this path takes. It agrees with earlier tests of the same values."""
         if test.opcode is Opcode.CONSTANT and isinstance(test.constant, int | str | None):
@@ -334,7 +338,7 @@ class _PathWalker:
 
     # ---- expressions
 
-    def _evaluate(self, node: ast.AST) -> Operation:
+    def _evaluate(self, node: ast.AST) -> TracedOperation:
         match node:
             case _ if node in self._debug_nodes:
                 value = self._record(Opcode.UNKNOWN, node)
@@ -364,7 +368,7 @@ class _PathWalker:
         self._invocation.values[node] = value
         return value
 
-    def _evaluate_compound(self, node: ast.AST) -> Operation:
+    def _evaluate_compound(self, node: ast.AST) -> TracedOperation:
         invocation = self._invocation
         match node:
             case ast.IfExp(test, body, orelse):
@@ -393,15 +397,17 @@ class _PathWalker:
         children = [child for child in ast.iter_child_nodes(node) if isinstance(child, ast.expr)]
         return self._record(Opcode.UNKNOWN, node, "", list(map(self._evaluate, children)))
 
-    def _evaluate_items(self, nodes: Sequence[ast.expr]) -> list[Operation]:
-        items: list[Operation] = []
+    def _evaluate_items(self, nodes: Sequence[ast.expr]) -> list[TracedOperation]:
+        items: list[TracedOperation] = []
         for node in nodes:
             value = self._evaluate(node.value if isinstance(node, ast.Starred) else node)
             is_unpacked = isinstance(node, ast.Starred) and value.opcode is Opcode.COLLECTION
             items += value.operands if is_unpacked else [value]
         return items
 
-    def _apply(self, node: ast.AST, op: ast.AST, operands: Sequence[Operation]) -> Operation:
+    def _apply(
+        self, node: ast.AST, op: ast.AST, operands: Sequence[TracedOperation]
+    ) -> TracedOperation:
         name = type(op).__name__
         constants = [operand.constant for operand in operands if operand.opcode is Opcode.CONSTANT]
         if len(constants) == len(operands) and all(isinstance(c, _SCALARS) for c in constants):
@@ -411,13 +417,13 @@ class _PathWalker:
         opcode = Opcode.COMPARISON if isinstance(op, ast.cmpop | ast.Not) else Opcode.ARITHMETIC
         return self._record(opcode, node, name, operands)
 
-    def _read_global(self, node: ast.Name) -> Operation:
+    def _read_global(self, node: ast.Name) -> TracedOperation:
         value = source.resolve_name(self._invocation.function, node.id)
         if value is None:
             return self._record(Opcode.UNKNOWN, node, node.id)
         return self._record_constant(node, value)
 
-    def _read_inherited(self, node: ast.AST, name: str) -> Operation:
+    def _read_inherited(self, node: ast.AST, name: str) -> TracedOperation:
         bases = self._app.__mro__
         owner = source.resolve_name(self._invocation.function, "__class__")
         for base in bases[bases.index(owner) + 1 :] if owner in bases else ():
@@ -425,7 +431,7 @@ class _PathWalker:
                 return self._record_constant(node, vars(base)[name], self._self)
         return self._record(Opcode.UNKNOWN, node)
 
-    def _read_attribute(self, node: ast.AST, owner: Operation, name: str) -> Operation:
+    def _read_attribute(self, node: ast.AST, owner: TracedOperation, name: str) -> TracedOperation:
         if owner.opcode is Opcode.COLLECTION and name in owner.keywords:
             return owner.keywords[name]
         member = None
@@ -447,10 +453,12 @@ class _PathWalker:
             return self._record_constant(node, member, *bound)
         return self._record(Opcode.ATTRIBUTE, node, name, [owner])
 
-    def _read_item(self, node: ast.AST, container: Operation, key: Operation) -> Operation:
+    def _read_item(
+        self, node: ast.AST, container: TracedOperation, key: TracedOperation
+    ) -> TracedOperation:
         with suppress(IndexError, TypeError):
             if container.opcode is Opcode.COLLECTION:
-                item: Operation = container.operands[key.constant]
+                item: TracedOperation = container.operands[key.constant]
                 return item
             if container.opcode is Opcode.CONSTANT and type(container.constant) in {tuple, list}:
                 return self._record_constant(node, container.constant[key.constant])
@@ -458,12 +466,12 @@ class _PathWalker:
 
     # ---- calls
 
-    def _evaluate_call(self, node: ast.Call) -> Operation:
+    def _evaluate_call(self, node: ast.Call) -> TracedOperation:
         callee = self._evaluate(node.func)
         if callee.name == "print":  # the compiler skips its arguments
             return callee
         arguments = self._evaluate_items(node.args)
-        keywords: dict[str, Operation] = {}
+        keywords: dict[str, TracedOperation] = {}
         for keyword in node.keywords:
             value = self._evaluate(keyword.value)
             keywords |= {keyword.arg: value} if keyword.arg else value.keywords
@@ -472,10 +480,10 @@ class _PathWalker:
     def _call(
         self,
         node: ast.AST,
-        callee: Operation,
-        arguments: list[Operation],
-        keywords: dict[str, Operation],
-    ) -> Operation:
+        callee: TracedOperation,
+        arguments: list[TracedOperation],
+        keywords: dict[str, TracedOperation],
+    ) -> TracedOperation:
         if callee.opcode is Opcode.FUNCTION:
             if node in self._invocation.call_nodes or len(self.path.operations) > _MAX_OPERATIONS:
                 return self._record(Opcode.UNKNOWN, node, "", [*arguments, *keywords.values()])
@@ -513,10 +521,10 @@ class _PathWalker:
     def _inline(
         self,
         node: ast.AST,
-        callee: Operation,
-        arguments: list[Operation],
-        keywords: dict[str, Operation],
-    ) -> Operation:
+        callee: TracedOperation,
+        arguments: list[TracedOperation],
+        keywords: dict[str, TracedOperation],
+    ) -> TracedOperation:
         function, tree, outer_variables = callee.constant
         caller = self._invocation
         variables = outer_variables.new_child()

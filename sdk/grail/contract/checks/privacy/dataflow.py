@@ -29,7 +29,7 @@ _ACCESS_INPUT = re.compile(r"(.*#\d+)#\d+")
 """Matches a `make_access_input_name`, also after another app's prefix."""
 
 
-class Source(NamedTuple):
+class InputSource(NamedTuple):
     """An input, such as `path[0][1]`, and how it has reached a value."""
 
     input: str
@@ -40,7 +40,7 @@ class Source(NamedTuple):
     what the revealed value had."""
 
 
-Sources = frozenset[Source]
+Sources = frozenset[InputSource]
 
 _NO_SOURCES: Sources = frozenset()
 
@@ -50,7 +50,7 @@ def get_parameter_name(input_name: str) -> str:
     return re.split(r"[.#\[]", input_name)[0]
 
 
-def list_shown_parameters(sources: Iterable[Source]) -> list[str]:
+def list_shown_parameters(sources: Iterable[InputSource]) -> list[str]:
     """Return the parameters that reach a value other than through a hash or `reveal`."""
     inputs = (source.input for source in sources if source.visibility == SHOWS)
     return sorted(set(map(get_parameter_name, inputs)))
@@ -69,7 +69,9 @@ class Dataflow:
         self._circuit = call.circuit
         self._input_names = _name_input_registers(call)
         self._hidden_keys = _find_hidden_keys(call)
-        self._sources = {register: frozenset([Source(name)]) for register, name in origins.items()}
+        self._sources = {
+            register: frozenset([InputSource(name)]) for register, name in origins.items()
+        }
         self._unions: dict[tuple[Sources, Sources], Sources] = {}
         self._propagate()
 
@@ -180,7 +182,7 @@ class Dataflow:
         map_name, key = self._hidden_keys[access[1]]
         via = identify_key(map_name, key)
         return frozenset(
-            source if source.visibility == REVEALS else Source(source.input, SHOWS, via)
+            source if source.visibility == REVEALS else InputSource(source.input, SHOWS, via)
             for source in self._collect_wires(wire for terms in key for wire, _ in terms)
         )
 
@@ -214,14 +216,14 @@ class Dataflow:
                 self._sources |= dict.fromkeys(range(start, register), sources)
 
 
-def _mark_hashed(source: Source, register: int) -> Source:
-    return source if source.visibility == REVEALS else Source(source.input, HASHES, register)
+def _mark_hashed(source: InputSource, register: int) -> InputSource:
+    return source if source.visibility == REVEALS else InputSource(source.input, HASHES, register)
 
 
-def _mark_compared(source: Source) -> Source:
+def _mark_compared(source: InputSource) -> InputSource:
     """The result of comparing a hash is a fact about its input, which no salt hides."""
     if source.visibility == HASHES or (source.visibility == SHOWS and source.via is None):
-        return Source(source.input, SHOWS, _COMPARISON)
+        return InputSource(source.input, SHOWS, _COMPARISON)
     return source
 
 

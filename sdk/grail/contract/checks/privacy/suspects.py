@@ -12,7 +12,7 @@ from grail.contract.checks.privacy.dataflow import (
     HASHES,
     SHOWS,
     Dataflow,
-    Source,
+    InputSource,
     get_parameter_name,
     list_shown_parameters,
 )
@@ -165,17 +165,17 @@ def _find_linking_hashes(flow: Dataflow) -> Iterator[Leak]:
                 yield Leak(output.line or locate_function(flow.call.method), text, hint)
 
 
-def _collect_digests(sources: Iterable[Source]) -> set[Hashable]:
+def _collect_digests(sources: Iterable[InputSource]) -> set[Hashable]:
     return {source.via for source in sources if source.visibility == HASHES}
 
 
-def _find_unknown_preimages(flow: Dataflow) -> dict[Hashable, set[Source]]:
+def _find_unknown_preimages(flow: Dataflow) -> dict[Hashable, set[InputSource]]:
     """Return what an observer must guess to compute each hash.
 
     A hash needs no guess if the call publishes it, looks it up, or compares it with the state.
     """
     public = {source.via for source in flow.published | flow.looked_up} | flow.compared_digests
-    unknowns: dict[Hashable, set[Source]] = {}
+    unknowns: dict[Hashable, set[InputSource]] = {}
     for digest, sources in flow.preimages.items():
         inner_digests = _collect_digests(sources)
         own_inputs = {source for source in sources if source.visibility == SHOWS}

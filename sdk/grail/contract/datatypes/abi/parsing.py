@@ -40,7 +40,7 @@ _MULTI_PART_TYPES: Mapping[str, type[NamedPartsType]] = {
 }
 
 
-class Scope(NamedTuple):
+class AppTypeNames(NamedTuple):
     """The names that an app defines. They hide the SDK's: a class of coins may be called `Note`.
 
     `coins` has the classes of the kinds from 1 on, and `apps` the fields that name other apps.
@@ -51,10 +51,12 @@ class Scope(NamedTuple):
     apps: tuple[str, ...] = ()
 
 
-NO_SCOPE = Scope()
+NO_SCOPE = AppTypeNames()
 
 
-def parse_parameter_type(text: str, scope: Scope = NO_SCOPE, parts: Iterable[str] = ()) -> AbiType:
+def parse_parameter_type(
+    text: str, scope: AppTypeNames = NO_SCOPE, parts: Iterable[str] = ()
+) -> AbiType:
     """Return the type of a parameter. `parts` names its private inputs, if it has several."""
     if scope.escrow is not None and text in {scope.escrow, f"list[{scope.escrow}]"}:
         return EscrowsType(scope.escrow, is_list=text != scope.escrow)

@@ -32,7 +32,7 @@ from grail.contract.datatypes.bytes32.traced import Split
 from grail.contract.datatypes.composites import runs
 from grail.contract.datatypes.composites.enums import Choice, get_enum_class
 from grail.contract.datatypes.declarations.app_values import is_app_type
-from grail.contract.datatypes.declarations.positions import Position, resolve_traced_type
+from grail.contract.datatypes.declarations.positions import AnnotationPosition, resolve_traced_type
 from grail.contract.datatypes.declarations.type_hints import resolve_type_hints
 from grail.contract.datatypes.maps.hashes import to_checked_elements
 from grail.contract.datatypes.maps.journal import ID_BITS
@@ -366,11 +366,14 @@ def resolve_structured_type(hint: Any, classes: Mapping[object, Any]) -> Any:
     if typing.get_origin(hint) is tuple:
         items = typing.get_args(hint)
         return make_tuple_class(
-            [resolve_traced_type(item, Position.RECORD_FIELD, "a tuple", classes) for item in items]
+            [
+                resolve_traced_type(item, AnnotationPosition.RECORD_FIELD, "a tuple", classes)
+                for item in items
+            ]
         )
     if not isinstance(hint, type):
         [inner] = set(typing.get_args(hint)) - {NoneType}
-        value = resolve_traced_type(inner, Position.OPTIONAL, "X | None", classes)
+        value = resolve_traced_type(inner, AnnotationPosition.OPTIONAL, "X | None", classes)
         return _make_stored_class(None, {"is_set": Condition, "value": value})
     if issubclass(hint, Choice | Packed | Enum):
         return get_enum_class(hint) if issubclass(hint, Enum) else hint
@@ -385,7 +388,7 @@ def _resolve_record_type(hint: Any, classes: Mapping[object, Any]) -> type[Packe
     try:
         parts = {
             name: resolve_traced_type(
-                annotation, Position.RECORD_FIELD, f"{hint.__name__}.{name}", classes
+                annotation, AnnotationPosition.RECORD_FIELD, f"{hint.__name__}.{name}", classes
             )
             for name, annotation in annotations.items()
         }

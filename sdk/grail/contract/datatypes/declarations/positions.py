@@ -19,7 +19,7 @@ from grail.contract.datatypes.values import OracleKey
 from grail.errors import InvalidInput
 
 
-class Position(Enum):
+class AnnotationPosition(Enum):
     """Where an annotation stands."""
 
     FIELD = auto()
@@ -38,10 +38,10 @@ class Position(Enum):
     INTERFACE_RESULT = auto()
 
 
-class Rejection(NamedTuple):
+class PositionRule(NamedTuple):
     """In these `positions`, a traced class that `matches` is an error."""
 
-    positions: Collection[Position]
+    positions: Collection[AnnotationPosition]
     matches: Callable[[Any], bool]
     reason: str
     hint: str
@@ -76,56 +76,60 @@ def _at_any_depth(matches: Callable[[Any], bool]) -> Callable[[Any], bool]:
 FREEZE_HINT = "declare it with @dataclass(frozen=True), or as a NamedTuple"
 
 REJECTIONS = (
-    Rejection(
-        {Position.RECORD_FIELD},
+    PositionRule(
+        {AnnotationPosition.RECORD_FIELD},
         _is_mutable,
         "a record inside a record cannot be changed in place",
         FREEZE_HINT,
     ),
-    Rejection(
-        {Position.MESSAGE_FIELD},
+    PositionRule(
+        {AnnotationPosition.MESSAGE_FIELD},
         _is_mutable,
         "a method could change it after the signature is verified",
         FREEZE_HINT,
     ),
-    Rejection(
-        {Position.MAP_KEY},
+    PositionRule(
+        {AnnotationPosition.MAP_KEY},
         _at_any_depth(lambda class_: _is_mutable(class_) or _has_custom_equality(class_)),
         "it is mutable or has its own `==`, so no key can have this type",
         "use a tuple, a plain NamedTuple, or a plain @dataclass(frozen=True)",
     ),
-    Rejection(
-        {Position.RECORD_FIELD, Position.OPTIONAL, Position.MESSAGE_FIELD},
+    PositionRule(
+        {
+            AnnotationPosition.RECORD_FIELD,
+            AnnotationPosition.OPTIONAL,
+            AnnotationPosition.MESSAGE_FIELD,
+        },
         lambda class_: issubclass(class_, AppId),
         "an app cannot be a part of another value",
         "give the app a field or a parameter of its own, and write grail.NOBODY for no app",
     ),
-    Rejection(
-        {Position.MAP_KEY, Position.MAP_VALUE},
+    PositionRule(
+        {AnnotationPosition.MAP_KEY, AnnotationPosition.MAP_VALUE},
         lambda class_: class_ is OracleKey,
         "an oracle's key is fixed when its coin is created",
         "keep it in a field, or in a list field",
     ),
-    Rejection(
-        {Position.LIST_ITEM},
+    PositionRule(
+        {AnnotationPosition.LIST_ITEM},
         lambda class_: not class_.ABI.in_lists,
         "wallets do not support lists of oracles or seals",
         "take a parameter for each",
     ),
-    Rejection(
-        {Position.MESSAGE_FIELD},
+    PositionRule(
+        {AnnotationPosition.MESSAGE_FIELD},
         _at_any_depth(lambda class_: issubclass(class_, LongText)),
         "a string with MaxBytes cannot be signed",
         "use a plain str, or sign the text's hash",
     ),
-    Rejection(
-        {Position.INTERFACE_PARAMETER, Position.INTERFACE_RESULT},
+    PositionRule(
+        {AnnotationPosition.INTERFACE_PARAMETER, AnnotationPosition.INTERFACE_RESULT},
         lambda class_: isinstance(class_.ABI, Defined),
         "interfaces do not support records, enums or None",
         "use single values, such as U64, bool, str, Owner, Token or an app",
     ),
-    Rejection(
-        {Position.INTERFACE_RESULT},
+    PositionRule(
+        {AnnotationPosition.INTERFACE_RESULT},
         lambda class_: issubclass(class_, Split),
         "a result is limited to 253 bits",
         "return single values or a tuple of them, without a Bytes32 or a long text",
@@ -136,28 +140,30 @@ _INTERFACE_PROBLEM = (
     "{label} takes or returns a {type}, which no call through an interface can pass"
 )
 _PROBLEMS = {
-    Position.FIELD: "{label} is a {type}",
-    Position.PARAMETER: "{label} is a {type}",
-    Position.LIST_ITEM: "{label} is a list of items that a method cannot take, such as a {type}",
-    Position.RECORD_FIELD: "{label} cannot hold a {type}",
-    Position.OPTIONAL: "{label} cannot hold a {type}",
-    Position.MAP_KEY: "{label}: a map cannot hold a {type}",
-    Position.MAP_VALUE: "{label}: a map cannot hold a {type}",
-    Position.MESSAGE_FIELD: "{label}, a {type}",
-    Position.INTERFACE_PARAMETER: _INTERFACE_PROBLEM,
-    Position.INTERFACE_RESULT: _INTERFACE_PROBLEM,
+    AnnotationPosition.FIELD: "{label} is a {type}",
+    AnnotationPosition.PARAMETER: "{label} is a {type}",
+    AnnotationPosition.LIST_ITEM: (
+        "{label} is a list of items that a method cannot take, such as a {type}"
+    ),
+    AnnotationPosition.RECORD_FIELD: "{label} cannot hold a {type}",
+    AnnotationPosition.OPTIONAL: "{label} cannot hold a {type}",
+    AnnotationPosition.MAP_KEY: "{label}: a map cannot hold a {type}",
+    AnnotationPosition.MAP_VALUE: "{label}: a map cannot hold a {type}",
+    AnnotationPosition.MESSAGE_FIELD: "{label}, a {type}",
+    AnnotationPosition.INTERFACE_PARAMETER: _INTERFACE_PROBLEM,
+    AnnotationPosition.INTERFACE_RESULT: _INTERFACE_PROBLEM,
 }
 
 _SINGLE_TYPES = "U64, U128, I64, bool, str, Owner, Token, Hash, Bytes32, PublicKey"
 _FURTHER_TYPES = {
-    Position.FIELD: "OracleKey, Seal, an app, Map[K, V], Set[K], or list[U64] = [0] * 5",
-    Position.PARAMETER: "OracleKey, Seal, an app, a guarded coin, a Price, or list[U64]",
-    Position.MAP_VALUE: "a Map or a Set",
+    AnnotationPosition.FIELD: "OracleKey, Seal, an app, Map[K, V], Set[K], or list[U64] = [0] * 5",
+    AnnotationPosition.PARAMETER: "OracleKey, Seal, an app, a guarded coin, a Price, or list[U64]",
+    AnnotationPosition.MAP_VALUE: "a Map or a Set",
 }
 
 
 def resolve_traced_type(
-    annotation: Any, position: Position, label: str, classes: Mapping[object, Any]
+    annotation: Any, position: AnnotationPosition, label: str, classes: Mapping[object, Any]
 ) -> Any:
     """Return the traced class for an evaluated annotation. Its `ABI` is the type's tree.
 
@@ -173,7 +179,7 @@ def resolve_traced_type(
     return class_
 
 
-def reject_annotation(annotation: Any, position: Position, label: str) -> NoReturn:
+def reject_annotation(annotation: Any, position: AnnotationPosition, label: str) -> NoReturn:
     """Raise `InvalidInput` for an annotation that is no value type."""
     type_name = getattr(annotation, "__name__", str(annotation))
     if annotation is None:
@@ -184,15 +190,15 @@ def reject_annotation(annotation: Any, position: Position, label: str) -> NoRetu
     raise InvalidInput(problem, hint=_suggest_types(annotation, position))
 
 
-def _suggest_types(annotation: Any, position: Position) -> str:
-    if position in {Position.INTERFACE_PARAMETER, Position.INTERFACE_RESULT}:
+def _suggest_types(annotation: Any, position: AnnotationPosition) -> str:
+    if position in {AnnotationPosition.INTERFACE_PARAMETER, AnnotationPosition.INTERFACE_RESULT}:
         return f"use single values: {_SINGLE_TYPES} or an app"
     origin = typing.get_origin(annotation) or annotation
-    if origin is tuple and position is Position.FIELD:
+    if origin is tuple and position is AnnotationPosition.FIELD:
         return "give each item a type, as in tuple[U64, U64]; for a constant, write Final"
     if origin is tuple:
         return "give each item a type, as in tuple[U64, U64], and do not mix values with coins"
-    if origin is list and position not in {Position.FIELD, Position.PARAMETER}:
+    if origin is list and position not in {AnnotationPosition.FIELD, AnnotationPosition.PARAMETER}:
         return "use a tuple such as tuple[U64, U64], or keep the list in a field of its own"
     items = typing.get_args(annotation)
     if origin is list and any(typing.get_origin(item) is list for item in items):

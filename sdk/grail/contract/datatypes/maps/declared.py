@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Self
 from grail.contract.datatypes.abi.results import join_pieces
 from grail.contract.datatypes.bytes32.halves import count_elements
 from grail.contract.datatypes.bytes32.traced import Bytes32, Split
-from grail.contract.datatypes.declarations.positions import Position, resolve_traced_type
+from grail.contract.datatypes.declarations.positions import AnnotationPosition, resolve_traced_type
 from grail.contract.datatypes.declarations.stored_names import get_stored_type_name
 from grail.contract.datatypes.declarations.type_hints import resolve_type_hints
 from grail.contract.datatypes.maps.hashes import to_checked_elements
@@ -236,9 +236,12 @@ def declared(
         values = {name: hints[name] for name in packed_class.PARTS}
     if len(keys) > MAX_PARTS or not 0 < len(values) <= MAX_PARTS:
         raise InvalidInput(f"{what}: expected 1 to {MAX_PARTS} parts in a key and in a value")
-    key_classes = tuple(resolve_traced_type(key, Position.MAP_KEY, what, classes) for key in keys)
+    key_classes = tuple(
+        resolve_traced_type(key, AnnotationPosition.MAP_KEY, what, classes) for key in keys
+    )
     value_classes = tuple(
-        resolve_traced_type(part, Position.MAP_VALUE, what, classes) for part in values.values()
+        resolve_traced_type(part, AnnotationPosition.MAP_VALUE, what, classes)
+        for part in values.values()
     )
     columns = tuple(map(column_of, values, value_classes))
     names = (f"key{index or ''}" for index, level in enumerate(levels) for _ in level)

@@ -27,7 +27,12 @@ from grail.contract.datatypes.declarations.methods import is_action
 from grail.contract.datatypes.maps.declared import Map, Set
 from grail.contract.datatypes.values import Number, Owner, Wide, ceil_div, mul_div
 from grail.contract.execution.debug.printed_effects import EffectFinder, has_alias, list_variables
-from grail.contract.execution.debug.static_flow import BoundMethod, Frame, StaticFlow, Visit
+from grail.contract.execution.debug.static_flow import (
+    BoundMethod,
+    KnownVariables,
+    StaticFlow,
+    Visit,
+)
 from grail.contract.execution.debug.static_values import (
     UNKNOWN,
     Instance,
@@ -244,7 +249,7 @@ class PrintedChecks:
 
     def _iter_starts(
         self, function: FunctionType, callees: tuple[FunctionType, ...]
-    ) -> Iterator[Frame | None]:
+    ) -> Iterator[KnownVariables | None]:
         """Yield the first frame of each call of a function; None for unknown arguments."""
         name = function.__name__
         member: Any = getattr(self._code.app, name, None)
@@ -268,7 +273,7 @@ class PrintedChecks:
                         is_followed = visit.helper and visit.helper.function is function
                         yield visit.helper if is_followed else None
 
-    def _make_frame(self, function: FunctionType, *, is_entry: bool) -> Frame:
+    def _make_frame(self, function: FunctionType, *, is_entry: bool) -> KnownVariables:
         """Only the parameters of an entry point have their annotations enforced."""
         variables = {}
         for name in inspect.getargs(function.__code__).args:
@@ -280,7 +285,7 @@ class PrintedChecks:
             elif is_entry and hint is not None:
                 is_mutable = get_origin(hint) is list or is_dataclass(hint)
                 variables[name] = [from_hint(hint, is_input=True, is_stored=not is_mutable)]
-        return Frame(function, variables)
+        return KnownVariables(function, variables)
 
 
 def _walk(function: FunctionType) -> list[ast.AST]:
@@ -367,7 +372,7 @@ def _iterates(node: ast.AST) -> bool:
     return isinstance(node, ast.For | ast.comprehension | ast.Starred | ast.In | ast.NotIn)
 
 
-def _may_be_iterator(visit: Visit, printing: Frame) -> bool:
+def _may_be_iterator(visit: Visit, printing: KnownVariables) -> bool:
     """Return whether the printing function passes a variable that a helper may consume."""
     is_passed = isinstance(visit.node, ast.Name) and visit.frame.function is printing.function
     return is_passed and any(each is UNKNOWN for each in visit.values)

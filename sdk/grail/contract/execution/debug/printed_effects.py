@@ -403,7 +403,7 @@ class EffectFinder:
         owner = self._code.named.get(function)
         owners = [owner] if owner else self._list_owners(function)
         foreign = self._get_parameters(function).foreign
-        return value_classes.Scope(function, owners, foreign).find_class(node)
+        return value_classes.FunctionScope(function, owners, foreign).find_class(node)
 
     def _may_be_shared(
         self,

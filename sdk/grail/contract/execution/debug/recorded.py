@@ -13,7 +13,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from grail.calls import deferred
-from grail.contract.app_class.any_token.amounts import Amounts
+from grail.contract.app_class.any_token.amounts import HoldsLayout
 from grail.contract.datatypes.abi.composites import NOTE_PART
 from grail.contract.datatypes.maps.journal import EventShape, Numbers
 from grail.contract.execution.plain.around import (
@@ -58,7 +58,7 @@ class Effects(NamedTuple):
         """The main UTXO that the call leaves."""
         return self.after[0]
 
-    def with_all_tokens(self, amounts: Amounts) -> tuple[Numbers, Effects]:
+    def with_all_tokens(self, amounts: HoldsLayout) -> tuple[Numbers, Effects]:
         """Return the tokens outside the main UTXO's fields, and effects with a slot for each."""
         movements = amounts.build_token_order((*self.before, *self.after), self.paid, self.received)
         if not movements.tokens:

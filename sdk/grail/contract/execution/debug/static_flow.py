@@ -41,7 +41,7 @@ _MAX_VISITS = 20_000
 _UNSIGNED_METHODS = Held.holds, Call.burn_share, Call.collect
 
 
-class Frame(NamedTuple):
+class KnownVariables(NamedTuple):
     """What is known at one point of a function. A missing variable is unknown."""
 
     function: Any  # mypy would bind a `FunctionType` as a method
@@ -57,10 +57,10 @@ class Visit(NamedTuple):
     """A node that a call may reach, with its values if it is an expression."""
 
     node: ast.AST
-    frame: Frame
+    frame: KnownVariables
     values: Values
     operands: Sequence[Values] = ()
-    helper: Frame | None = None
+    helper: KnownVariables | None = None
     """The first frame of the helper that the node runs, if that has been visited too."""
 
 
@@ -84,7 +84,7 @@ class StaticFlow:
         self._skipped = skipped
         self.visits: list[Visit] = []
 
-    def run_function(self, frame: Frame) -> Values:
+    def run_function(self, frame: KnownVariables) -> Values:
         """Visit a function's body, and return its results."""
         tree = source.parse_function(frame.function)
         assert isinstance(tree, ast.FunctionDef)
@@ -94,13 +94,15 @@ class StaticFlow:
         results += (visit.values for visit in returns if visit.frame.function is frame.function)
         return unite(results)
 
-    def _run_block(self, block: Sequence[ast.stmt], frame: Frame | None) -> Frame | None:
+    def _run_block(
+        self, block: Sequence[ast.stmt], frame: KnownVariables | None
+    ) -> KnownVariables | None:
         """Return the frame after these statements, or None if no call gets there."""
         for statement in block:
             frame = frame and self._run_statement(statement, frame)
         return frame
 
-    def _run_statement(self, node: ast.stmt, frame: Frame) -> Frame | None:
+    def _run_statement(self, node: ast.stmt, frame: KnownVariables) -> KnownVariables | None:
         match node:
             case ast.Assign([target], value) | ast.AnnAssign(target, _, ast.expr() as value):
                 values = self.evaluate(value, frame)
@@ -149,7 +151,7 @@ class StaticFlow:
         self._visit_parts(node, frame)
         return None if isinstance(node, ast.Raise) else _forget(frame, node)
 
-    def _visit_parts(self, node: ast.AST, frame: Frame) -> None:
+    def _visit_parts(self, node: ast.AST, frame: KnownVariables) -> None:
         """Visit a node whose parts may run in any order, any number of times."""
         self.visits.append(Visit(node, frame, [UNKNOWN]))
         frame = _forget(frame, node)._replace(is_certain=False)
@@ -163,7 +165,9 @@ class StaticFlow:
             else:
                 self._visit_parts(part, frame)
 
-    def _branch(self, test: ast.expr, frame: Frame) -> tuple[Frame | None, Frame | None]:
+    def _branch(
+        self, test: ast.expr, frame: KnownVariables
+    ) -> tuple[KnownVariables | None, KnownVariables | None]:
         """Return the frames in which a test is true and false; None if it never is."""
         if isinstance(test, ast.BoolOp) and isinstance(test.op, ast.And):
             first, *rest = test.values
@@ -174,7 +178,9 @@ class StaticFlow:
             return if_true, if_false or later_false
         return self._split(self.evaluate(test, frame), frame)
 
-    def _split(self, values: Values, frame: Frame) -> tuple[Frame | None, Frame | None]:
+    def _split(
+        self, values: Values, frame: KnownVariables
+    ) -> tuple[KnownVariables | None, KnownVariables | None]:
         truths = set(map(static.get_truth, values))
         if truths in ({True}, {False}):
             return (frame, None) if True in truths else (None, frame)
@@ -210,7 +216,9 @@ class StaticFlow:
             hints += get_args(hint)
         return self._code.has_enums or any(map(is_record, (*hints, *self._code.objects)))
 
-    def _list_rounds(self, target: ast.expr, sequences: Values, frame: Frame) -> list[Frame]:
+    def _list_rounds(
+        self, target: ast.expr, sequences: Values, frame: KnownVariables
+    ) -> list[KnownVariables]:
         items = [item for sequence in sequences for item in static.list_items(sequence)]
         if len(self.visits) > _MAX_VISITS:
             items = [UNKNOWN]
@@ -218,7 +226,7 @@ class StaticFlow:
             frame = frame._replace(is_certain=False)
         return [_assign(frame, target, [item]) for item in items]
 
-    def evaluate(self, node: ast.expr, frame: Frame) -> Values:
+    def evaluate(self, node: ast.expr, frame: KnownVariables) -> Values:
         """Visit an expression, and return its values."""
         if node in self._debug_nodes:
             is_certain = frame.is_certain and node not in self._skipped
@@ -260,7 +268,7 @@ class StaticFlow:
         self.visits.append(Visit(node, frame, values, operands, helper))
         return values
 
-    def _compute(self, node: ast.expr, operands: list[Values], frame: Frame) -> Values:
+    def _compute(self, node: ast.expr, operands: list[Values], frame: KnownVariables) -> Values:
         match node:
             case ast.Constant(value):
                 return [value]
@@ -296,7 +304,7 @@ class StaticFlow:
                 return combine(static.call_function, *operands)
         return [UNKNOWN]
 
-    def _get_member(self, frame: Frame, name: str, owner: Any) -> Any:
+    def _get_member(self, frame: KnownVariables, name: str, owner: Any) -> Any:
         if isinstance(owner, Enum) and name in {"name", "value"}:
             return vars(owner)[f"_{name}_"]
         if type(owner) in {str, dict, tuple, list}:
@@ -343,7 +351,9 @@ class StaticFlow:
         fields = (n for n in self._nodes if isinstance(n, ast.Attribute) and n not in increased)
         return {node.attr for node in fields if isinstance(node.ctx, ast.Store)}
 
-    def _enter_helper(self, node: ast.expr, operands: list[Values], frame: Frame) -> Frame | None:
+    def _enter_helper(
+        self, node: ast.expr, operands: list[Values], frame: KnownVariables
+    ) -> KnownVariables | None:
         """Return the first frame of the helper that a call or a property surely runs."""
         helper: Any
         keywords: dict[Any, Values] = {}
@@ -373,7 +383,7 @@ class StaticFlow:
             for name, each in signature.parameters.items()
             if each.kind not in {each.VAR_POSITIONAL, each.VAR_KEYWORD}
         }
-        return Frame(helper, variables, callers, frame.is_certain, frame.is_compiled)
+        return KnownVariables(helper, variables, callers, frame.is_certain, frame.is_compiled)
 
     def can_follow(self, helper: object) -> bool:
         """Return whether this is a function of the app whose body runs at its call."""
@@ -447,7 +457,7 @@ def _classify_names(tree: ast.FunctionDef) -> tuple[set[str], set[str], set[str]
     return set().union(*map(list_bound_names, (tree.args, *tree.body))), volatile, changing
 
 
-def _read_variable(frame: Frame, name: str) -> Values:
+def _read_variable(frame: KnownVariables, name: str) -> Values:
     function = frame.function
     variables, volatile, changing = _classify_names(source.parse_function(function))
     if name in variables:
@@ -467,7 +477,7 @@ def _list_later_statements(function: FunctionType, node: ast.expr) -> list[ast.s
     return [each for each in tree.body if (each.end_lineno or 0) >= node.lineno]
 
 
-def _assign(frame: Frame, target: ast.expr, values: Values) -> Frame:
+def _assign(frame: KnownVariables, target: ast.expr, values: Values) -> KnownVariables:
     if isinstance(target, ast.Name):
         return frame._replace(variables={**frame.variables, target.id: values})
     is_tuple = all(type(value) is tuple for value in values)
@@ -483,7 +493,7 @@ def _has_jump(node: ast.AST) -> bool:
     return any(isinstance(part, jumps) for part in ast.walk(node))
 
 
-def _forget(frame: Frame, *nodes: ast.AST) -> Frame:
+def _forget(frame: KnownVariables, *nodes: ast.AST) -> KnownVariables:
     """Return the frame after code of which any part may have run."""
     changed = set().union(*map(list_bound_names, nodes))
     variables = {name: each for name, each in frame.variables.items() if name not in changed}
@@ -491,7 +501,9 @@ def _forget(frame: Frame, *nodes: ast.AST) -> Frame:
     return frame._replace(variables=variables, is_certain=is_certain)
 
 
-def _join(ends: Iterable[Frame | None], before: Frame, node: ast.If | ast.Try) -> Frame | None:
+def _join(
+    ends: Iterable[KnownVariables | None], before: KnownVariables, node: ast.If | ast.Try
+) -> KnownVariables | None:
     if not (frames := list(filter(None, ends))):
         return None
     variables = {

@@ -45,7 +45,7 @@ class Foreign:
 
 
 @dataclass(frozen=True)
-class Scope:
+class FunctionScope:
     """The function in which an expression stands."""
 
     function: FunctionType
@@ -159,7 +159,7 @@ class Scope:
         given = dict(pairs) if has_positions else {}
         given |= {each.arg: each.value for each in call.keywords if each.arg}
         foreign = {name for name, value in given.items() if self.find_class(value) is Foreign}
-        scope = Scope(helper, [owner] if owner else [], foreign, (*self.callers, helper))
+        scope = FunctionScope(helper, [owner] if owner else [], foreign, (*self.callers, helper))
         nodes = ast.walk(tree) if (tree := source.parse_function(helper)) else ()
         results = (node.value for node in nodes if isinstance(node, ast.Return) and node.value)
         return _get_only(map(scope.find_class, results))

@@ -16,7 +16,12 @@ from grail.contract.datatypes.values import (
     as_condition,
     where,
 )
-from grail.contract.execution.merging.numbers import Kind, Mixed, Part, split_by_kind
+from grail.contract.execution.merging.numbers import (
+    ConditionalNumber,
+    Mixed,
+    PlainNumberKind,
+    split_by_kind,
+)
 from grail.contract.execution.plain.ids import PlainId
 from grail.contract.execution.plain.numbers import Truth, to_condition
 from grail.contract.language.public_names import describe_app_value
@@ -77,10 +82,14 @@ def _reveal_traced(value: Any) -> object:
 def _reveal_sign(number: Mixed) -> Mixed:
     """Python's `int` becomes signed if it is negative. Let the revealed value decide that."""
     cases = split_by_kind(number)
-    if Kind.SIGNED in cases or Kind.INT not in cases or cases[Kind.INT].number.sint.low >= 0:
+    if (
+        PlainNumberKind.SIGNED in cases
+        or PlainNumberKind.INT not in cases
+        or cases[PlainNumberKind.INT].number.sint.low >= 0
+    ):
         return number
-    revealed = Part(Field.constant(1), _reveal_number(Signed(number.sint)))
-    return Mixed({Kind.INT: revealed}, number.merged_at)
+    revealed = ConditionalNumber(Field.constant(1), _reveal_number(Signed(number.sint)))
+    return Mixed({PlainNumberKind.INT: revealed}, number.merged_at)
 
 
 def _reveal_number(value: object) -> Number:

@@ -19,8 +19,8 @@ from grail.contract.datatypes.values import Condition, Id, Number
 from grail.contract.execution.debug.recompile import build_hook_call
 from grail.contract.execution.merging.bools import may_be_bool
 from grail.contract.execution.merging.numbers import (
-    Kind,
-    Part,
+    ConditionalNumber,
+    PlainNumberKind,
     combine_kinds,
     has_own_operators,
     split_by_kind,
@@ -71,7 +71,11 @@ def operand(value: Any) -> Any:
 
 def arithmetic(name: str, left: Any, right: Any) -> Any:
     """Apply the function of `operator` with this name."""
-    if may_be_bool(left) and isinstance(right, Number) and list(split_by_kind(right)) != [Kind.INT]:
+    if (
+        may_be_bool(left)
+        and isinstance(right, Number)
+        and list(split_by_kind(right)) != [PlainNumberKind.INT]
+    ):
         raise_misuse(  # `bool.__mul__` would compute it in a simulation, without the app's checks
             "the result of `in`, `not` or bool() cannot be the left operand with an app's number",
             "convert it first, as in int(not done) * amount",
@@ -126,7 +130,7 @@ def look_up_symbolic_key(
     flow = get_flow()
     if not isinstance(table, dict):
         key = convert_to_index(operand(key))
-        is_unsigned = list(split_by_kind(key)) == [Kind.UNSIGNED]
+        is_unsigned = list(split_by_kind(key)) == [PlainNumberKind.UNSIGNED]
         keys = list(range(0 if is_unsigned else -len(table), len(table)))
 
     def search_keys() -> Any:
@@ -146,8 +150,8 @@ def convert_to_index(number: Any) -> Any:
             "the index of a tuple or a list must be a number", "for other keys, write a dict"
         )
     parts = {**split_by_kind(number)}
-    if part := parts.get(Kind.UNSIGNED):
+    if part := parts.get(PlainNumberKind.UNSIGNED):
         if part.number._was_paid:  # noqa: SLF001 -- public names belong to the app's methods
             raise_misuse("this number is a quotient that was rounded up", "write U64(..) around it")
-        parts[Kind.UNSIGNED] = Part(part.when, Number(part.number._uint))  # noqa: SLF001
+        parts[PlainNumberKind.UNSIGNED] = ConditionalNumber(part.when, Number(part.number._uint))  # noqa: SLF001
     return combine_kinds(parts, get_merge_origins(number))

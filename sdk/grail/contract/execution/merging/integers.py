@@ -13,7 +13,14 @@ from typing import Any
 
 from grail.contract.datatypes.values import Number, Signed
 from grail.contract.execution.merging import by_value
-from grail.contract.execution.merging.numbers import ONE, ZERO, Kind, Mixed, Part, combine_kinds
+from grail.contract.execution.merging.numbers import (
+    ONE,
+    ZERO,
+    ConditionalNumber,
+    Mixed,
+    PlainNumberKind,
+    combine_kinds,
+)
 from grail.contract.execution.merging.plan import get_merge_origins
 from grail.contract.language import int_hints
 from grail.contract.language.running import NEGATIVE_ROOT, raise_misuse
@@ -45,7 +52,7 @@ def _as_python_int(number: Number, argument: object) -> Any:
     if not isinstance(number, Signed) and number.uint.bound >= LIMIT:
         raise_misuse(_TOO_LARGE, _TOO_LARGE_HINT)
     origins = get_merge_origins(argument) | {_COMPUTED}
-    return combine_kinds({Kind.INT: Part(ONE, Signed(number))}, origins)
+    return combine_kinds({PlainNumberKind.INT: ConditionalNumber(ONE, Signed(number))}, origins)
 
 
 def _convert_to_int(*args: Any, **kwargs: Any) -> Any:

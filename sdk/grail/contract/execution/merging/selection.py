@@ -18,9 +18,9 @@ from grail.contract.execution.merging import bools, copies, states
 from grail.contract.execution.merging.numbers import (
     ONE,
     ZERO,
-    Kind,
+    ConditionalNumber,
     Masked,
-    Part,
+    PlainNumberKind,
     combine_kinds,
     get_possible_enums,
     has_own_operators,
@@ -310,8 +310,8 @@ class HeapMerger:
             raise Differs("a choice between members of an enum that defines operators")
         true_parts = split_by_kind(a)
         false_parts = split_by_kind(b)
-        kinds = [kind for kind in Kind if kind in true_parts or kind in false_parts]
-        parts = dict[Kind, Part]()
+        kinds = [kind for kind in PlainNumberKind if kind in true_parts or kind in false_parts]
+        parts = dict[PlainNumberKind, ConditionalNumber]()
         for kind in kinds:
             x = true_parts.get(kind)
             y = false_parts.get(kind)
@@ -320,9 +320,9 @@ class HeapMerger:
             else:
                 condition = self._select_field(x.when if x else ZERO, y.when if y else ZERO)
             numbers = x.number if x else None, y.number if y else None
-            merge = self._merge_unsigned if kind is Kind.UNSIGNED else self._merge_signed
-            parts[kind] = Part(condition, merge(*numbers))
-        if Kind.INT in parts:
+            merge = self._merge_unsigned if kind is PlainNumberKind.UNSIGNED else self._merge_signed
+            parts[kind] = ConditionalNumber(condition, merge(*numbers))
+        if PlainNumberKind.INT in parts:
             self._plan.constants.add(self._site)
         return combine_kinds(parts, get_merge_origins(a, b) | {self._site}, enums)
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from grail.contract.app_class.any_token import rejections
-from grail.contract.app_class.any_token.amounts import Amounts, Other, TokenPosition
+from grail.contract.app_class.any_token.amounts import HoldsLayout, Other, TokenPosition
 from grail.contract.execution.plain.coins import Coin, Places
 from grail.contract.execution.plain.ids import PlainToken
 from grail.contract.execution.plain.numbers import ZERO, Unsigned
@@ -45,7 +45,7 @@ class AnyPlaces(Places):
     def __init__(
         self,
         tokens: Sequence[PlainToken],
-        amounts: Amounts,
+        amounts: HoldsLayout,
         own_token: int,
         *,
         holds_own: bool = False,

@@ -19,7 +19,7 @@ from grail.zk.r1cs import MODULUS, ONE
 
 
 @dataclass(frozen=True, slots=True)
-class Move:
+class SenderMove:
     """An amount that the sender pays (`sign` is 1) or gets (-1), and the line that says so.
 
     `account` has the coin's `id` and the token. `asked` is set if the method asks the sender for
@@ -33,7 +33,9 @@ class Move:
     asked: bool = False
 
 
-def find_refunded_payments(transfers: Sequence[Move]) -> Iterator[tuple[Move, Move]]:
+def find_refunded_payments(
+    transfers: Sequence[SenderMove],
+) -> Iterator[tuple[SenderMove, SenderMove]]:
     """Yield each payment that the sender needs no funds for, with the transfer that refunds it."""
     for payment in (transfer for transfer in transfers if transfer.asked):
         account_transfers = [

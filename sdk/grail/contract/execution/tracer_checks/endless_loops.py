@@ -150,7 +150,7 @@ def install_loop_timeouts(copies: Iterable[FunctionType]) -> None:
             )
 
 
-class _Counter(printing.Guard):
+class _Counter(printing.DebugGuard):
     """The hooks of counting code. As a `Guard`, it leads other tools to the original code."""
 
     def rounds(self, line: int) -> Iterator[None]:

@@ -100,7 +100,7 @@ def _get_log() -> list[tuple[object, object]]:
     return [] if log is None else log
 
 
-class Probes(printing.Guard):
+class Probes(printing.DebugGuard):
     """The hooks of a function with probes. Its prints stay guarded."""
 
     @staticmethod
@@ -141,7 +141,7 @@ def _compile_with_probes(code: CodeType, file: str, text: str) -> CodeType | Non
 
 def insert_probes(tree: ast.FunctionDef, file: str) -> None:
     """Pass each observed expression and parameter through the hook `observe`, in place."""
-    inserter = _ProbeInserter(tree, file)
+    inserter = _ObservationInserter(tree, file)
     tree.body = list(map(inserter.visit, tree.body))
     for function in [node for node in ast.walk(tree) if isinstance(node, ast.FunctionDef)]:
         for argument in _list_annotated_arguments(function.args):
@@ -156,7 +156,7 @@ def _list_annotated_arguments(tree: ast.AST) -> list[ast.arg]:
     return [node for node in ast.walk(tree) if isinstance(node, ast.arg) and node.annotation]
 
 
-class _ProbeInserter(ast.NodeTransformer):
+class _ObservationInserter(ast.NodeTransformer):
     def __init__(self, tree: ast.FunctionDef, file: str) -> None:
         self._file = file
         self._observed = set(_iter_observed_nodes(tree))

@@ -12,15 +12,15 @@ from grail.display import format_amount
 from grail.draft.assembled import Assembled
 from grail.errors import InvalidInput, LimitMissed, Refused
 from grail.page.api.cards.dry_runs import draft_request
-from grail.page.api.cards.offers import ACCEPT_RISK, Offer
+from grail.page.api.cards.offers import ACCEPT_RISK, RouteOffer
 from grail.page.api.values import open_local_wallet
 from grail.payments.balance_change import SATS, BalanceChange
 from grail.web.api import ApiCall, Endpoint
-from grail.web.error_texts import Reader, describe_error
+from grail.web.error_texts import ErrorReader, describe_error
 
 
 async def add_wallet_rejection(
-    call: ApiCall, route: Endpoint, offer: Offer, reader: Reader
+    call: ApiCall, route: Endpoint, offer: RouteOffer, reader: ErrorReader
 ) -> Sequence[Assembled]:
     """State why the wallet would reject an offer's call without its quote, and ask for consent.
 
@@ -53,13 +53,13 @@ async def add_wallet_rejection(
     return ()
 
 
-def _meets_limits(call: ApiCall, offer: Offer, drafts: Sequence[Assembled]) -> bool:
+def _meets_limits(call: ApiCall, offer: RouteOffer, drafts: Sequence[Assembled]) -> bool:
     script = open_local_wallet(call.session, offer.request.wallet).script
     change = BalanceChange.from_drafts(drafts, script, call.session.labels)
     return all(change.tokens.get(name, 0) >= units for name, units in offer.limits.items())
 
 
-def add_fee_warning(call: ApiCall, offer: Offer, change: BalanceChange) -> None:
+def add_fee_warning(call: ApiCall, offer: RouteOffer, change: BalanceChange) -> None:
     """Point out a miners' fee above the worth of what a call moves. A trade then needs consent."""
     worth = _estimate_worth(offer, change)
     if worth is None or worth >= change.fee:
@@ -72,7 +72,7 @@ def add_fee_warning(call: ApiCall, offer: Offer, change: BalanceChange) -> None:
         offer.consent = offer.consent or "Accept this fee and send"
 
 
-def _estimate_worth(offer: Offer, change: BalanceChange) -> Fraction | None:
+def _estimate_worth(offer: RouteOffer, change: BalanceChange) -> Fraction | None:
     """Return the sats that a call's payments or its receipts are worth, if that is known."""
     sats_per_unit = {SATS: Fraction(1), "zkBTC": Fraction(1)}
     if offer.sat_value is not None:

@@ -29,16 +29,16 @@ from grail.page.api.balance_rows import (
 from grail.page.api.cards import offers
 from grail.page.api.cards.consents import add_fee_warning, add_wallet_rejection
 from grail.page.api.cards.dry_runs import draft_request
-from grail.page.api.cards.offers import FEE_MARGIN_DIVISOR, Offer
+from grail.page.api.cards.offers import FEE_MARGIN_DIVISOR, RouteOffer
 from grail.page.api.pending import list_cancelled
 from grail.page.api.values import Change, Rows, open_local_wallet, read_balance_limits
 from grail.payments.balance_change import ALL_SATS, SATS, BalanceBounds, BalanceChange
 from grail.user_input.quantities import MAX
 from grail.wallet.coins import INPUT_VSIZE
 from grail.web.api import ApiCall, Endpoint, Max
-from grail.web.error_texts import Reader
+from grail.web.error_texts import ErrorReader
 
-OFFERS: Mapping[str, Callable[[ApiCall, Any], Awaitable[Offer]]] = {
+OFFERS: Mapping[str, Callable[[ApiCall, Any], Awaitable[RouteOffer]]] = {
     "pay": offers.offer_payment,
     "deposit": offers.offer_deposit,
     "peg-in": offers.offer_peg_in,
@@ -142,7 +142,7 @@ def make_card_endpoint(route: Endpoint) -> Endpoint:
     return Endpoint("POST", f"card/{route.path}", handle)
 
 
-async def _make_card(call: ApiCall, route: Endpoint, offer: Offer, body: Any) -> Card:
+async def _make_card(call: ApiCall, route: Endpoint, offer: RouteOffer, body: Any) -> Card:
     reader = make_reader(call, in_btc=body.in_btc)
     payer = "" if reader.is_visitor else body.wallet or ""
     if offer.request is None:
@@ -174,7 +174,7 @@ def _measure(call: ApiCall, request: Any, drafts: Sequence[Assembled]) -> Balanc
     return BalanceChange.from_drafts(drafts, script, call.session.labels)
 
 
-def _make_deal(call: ApiCall, offer: Offer, drafts: Sequence[Assembled]) -> _Deal:
+def _make_deal(call: ApiCall, offer: RouteOffer, drafts: Sequence[Assembled]) -> _Deal:
     change = _measure(call, offer.request, drafts)
     limits, _, all_sats = _compute_limits(change, offer, sum(draft.vsize for draft in drafts))
     balance = open_local_wallet(call.session, offer.request.wallet).get_known_balance()[SATS]
@@ -194,7 +194,7 @@ def _make_deal(call: ApiCall, offer: Offer, drafts: Sequence[Assembled]) -> _Dea
     return _Deal(request, drafts, change, limits)
 
 
-def _compute_limits(change: BalanceChange, offer: Offer, vsize: int) -> BalanceBounds:
+def _compute_limits(change: BalanceChange, offer: RouteOffer, vsize: int) -> BalanceBounds:
     limits = {name: units for name, units in offer.limits.items() if name != SATS}
     limits = {**change.tokens, **limits}
     margin = token_output_margin = 0
@@ -240,7 +240,7 @@ def _may_be_worse(deal: _Deal, accepted: Terms) -> bool:
 
 
 async def _keep_accepted(
-    call: ApiCall, route: Endpoint, offer: Offer, fresh: _Deal, accepted: Terms
+    call: ApiCall, route: Endpoint, offer: RouteOffer, fresh: _Deal, accepted: Terms
 ) -> _Deal | None:
     """Return the deal of the terms that the user has read, if they can still be met.
 
@@ -265,7 +265,7 @@ async def _keep_accepted(
 # ---- texts
 
 
-def _describe_offer(offer: Offer, payer: str, reader: Reader) -> Card:
+def _describe_offer(offer: RouteOffer, payer: str, reader: ErrorReader) -> Card:
     """Return a card without a transaction."""
     rows = [*iter_amount_rows(payer, offer.gets, offer.limits, reader), *offer.rows]
     card = Card(button=offer.verb, rows=rows, consent=offer.consent, **offer.details)
@@ -284,7 +284,7 @@ def _describe_offer(offer: Offer, payer: str, reader: Reader) -> Card:
     return card
 
 
-def _describe_shortfall(call: ApiCall, offer: Offer, payer: str, reader: Reader) -> str:
+def _describe_shortfall(call: ApiCall, offer: RouteOffer, payer: str, reader: ErrorReader) -> str:
     holdings = open_local_wallet(call.session, offer.request.wallet).get_known_balance()
     for name, units in offer.gets.items():
         if units < 0 and (balance := holdings[name]) < -units:
@@ -293,7 +293,9 @@ def _describe_shortfall(call: ApiCall, offer: Offer, payer: str, reader: Reader)
     return ""
 
 
-def _describe_deal(card: Card, offer: Offer, deal: _Deal, payer: str, reader: Reader) -> None:
+def _describe_deal(
+    card: Card, offer: RouteOffer, deal: _Deal, payer: str, reader: ErrorReader
+) -> None:
     """Replace a card's quoted amounts with those of its transaction."""
     change = deal.change
     gets = {name: change.tokens.get(name, 0) for name in deal.limits if name != SATS}
@@ -339,11 +341,11 @@ def _describe_deal(card: Card, offer: Offer, deal: _Deal, payer: str, reader: Re
     card.button = " ".join([offer.verb, *paid[: offer.names_payment]])
 
 
-def _format_numbers(units_by_name: Mapping[str, int], reader: Reader) -> dict[str, str]:
+def _format_numbers(units_by_name: Mapping[str, int], reader: ErrorReader) -> dict[str, str]:
     return {name: reader.get_unit(name).format_number(abs(n)) for name, n in units_by_name.items()}
 
 
-def _format_fee_row(fee: int, offer: Offer, reader: Reader) -> Row:
+def _format_fee_row(fee: int, offer: RouteOffer, reader: ErrorReader) -> Row:
     text = format_amount(fee)
     if offer.sat_value is not None:
         name, units_per_sat = offer.sat_value

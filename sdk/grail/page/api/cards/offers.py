@@ -51,7 +51,7 @@ from grail.protocol.charms.app import App
 from grail.user_input.basis_points import PER_WHOLE
 from grail.user_input.quantities import MAX, SLIPPAGE, is_max_word
 from grail.web.api import ApiCall
-from grail.web.error_texts import Reader
+from grail.web.error_texts import ErrorReader
 
 FEE_MARGIN_DIVISOR = 4
 """The fee may grow by a quarter before the call is sent, as when a swap crosses further ranges."""
@@ -65,7 +65,7 @@ ACCEPT_RISK = "Accept this risk and send"
 
 
 @dataclass
-class Offer:
+class RouteOffer:
     """What a route offers, before its transaction is drafted. Tokens go by their names.
 
     - `request`: the body for the route. It is None for a visitor without a wallet.
@@ -127,16 +127,16 @@ async def _measure_balance(call: ApiCall, wallet_name: str, token: App) -> int:
 # ---- payments and the peg
 
 
-async def offer_payment(call: ApiCall, body: wallets.Payment) -> Offer:
+async def offer_payment(call: ApiCall, body: wallets.Payment) -> RouteOffer:
     """The card of a payment."""
-    offer = Offer(body, "Pay", names_payment=True, rows=[("to", body.to)])
+    offer = RouteOffer(body, "Pay", names_payment=True, rows=[("to", body.to)])
     offer.is_exact = is_max_word(body.amount)
     if call.session.resolve_payee(body.to) == open_local_wallet(call.session, body.wallet).script:
         offer.details["notices"] = ["This pays the wallet itself, so the amount stays in it."]
     return offer
 
 
-async def offer_deposit(call: ApiCall, body: wallets.NewDeposit) -> Offer:
+async def offer_deposit(call: ApiCall, body: wallets.NewDeposit) -> RouteOffer:
     """The card of a deposit, the first step of a peg-in."""
     reserves = await fetch_reserves(call.session)
     if (shortfall := reserves.supply - reserves.vault) > 0:
@@ -146,22 +146,22 @@ async def offer_deposit(call: ApiCall, body: wallets.NewDeposit) -> Offer:
             "out this deposit's bitcoin before you do."
         )
     note = "The peg-in pays its own fee and a token output from this deposit."
-    return Offer(body, "Deposit", names_payment=True, details={"notes": [note]})
+    return RouteOffer(body, "Deposit", names_payment=True, details={"notes": [note]})
 
 
-async def offer_peg_in(_: ApiCall, body: wallets.OfDeposit) -> Offer:
+async def offer_peg_in(_: ApiCall, body: wallets.OfDeposit) -> RouteOffer:
     """The card of a peg-in."""
-    return Offer(
+    return RouteOffer(
         body, "Send", details={"notes": ["The deposit pays the fee and the token output."]}
     )
 
 
-async def offer_recovery(_: ApiCall, body: wallets.OfDeposit) -> Offer:
+async def offer_recovery(_: ApiCall, body: wallets.OfDeposit) -> RouteOffer:
     """The card for taking back a deposit."""
-    return Offer(body, "Send")
+    return RouteOffer(body, "Send")
 
 
-async def offer_peg_out(call: ApiCall, body: wallets.PegOut) -> Offer:
+async def offer_peg_out(call: ApiCall, body: wallets.PegOut) -> RouteOffer:
     """The card of a peg-out, with the sums for all its transactions."""
     wallet = open_local_wallet(call.session, body.wallet)
     payee = wallet.script if body.to is None else call.session.resolve_payee(body.to)
@@ -176,13 +176,13 @@ async def offer_peg_out(call: ApiCall, body: wallets.PegOut) -> Offer:
     fee = sum(draft.fee for draft in drafts)
     allowed_fee = burn // SHARE if body.fee_limit is None else body.fee_limit
     body = structs.replace(body, fee_limit=min(fee + fee // FEE_MARGIN_DIVISOR, allowed_fee))
-    offer = Offer(body, "Peg out", names_payment=True, max_deducted_fee=body.fee_limit)
+    offer = RouteOffer(body, "Peg out", names_payment=True, max_deducted_fee=body.fee_limit)
     if len(drafts) > 1:
         offer.rows, offer.drafts = [("transactions", f"{len(drafts):,}")], drafts
     return offer
 
 
-async def offer_cancellation(call: ApiCall, body: pending.CancelRequest) -> Offer:
+async def offer_cancellation(call: ApiCall, body: pending.CancelRequest) -> RouteOffer:
     """The card for cancelling a pending call."""
     reader = make_reader(call, in_btc=body.in_btc or call.in_btc)
     script = open_local_wallet(call.session, body.wallet).script
@@ -192,7 +192,7 @@ async def offer_cancellation(call: ApiCall, body: pending.CancelRequest) -> Offe
         if each.is_made_by(script) and str(each.txid) in (body.txid, *body.affects)
     ]
     note = "This cancels the pending call, by spending one of its coins back to the wallet."
-    return Offer(body, "Cancel the call", rows=rows, details={"notes": [note]})
+    return RouteOffer(body, "Cancel the call", rows=rows, details={"notes": [note]})
 
 
 # ---- swaps and orders
@@ -210,7 +210,7 @@ class SwapWish(Paying, kw_only=True):
     require_units: RequireUnits = False
 
 
-async def offer_swap(call: ApiCall, body: SwapWish) -> Offer:
+async def offer_swap(call: ApiCall, body: SwapWish) -> RouteOffer:
     """The card of a swap."""
     size = body.amount
     if is_max_word(size):
@@ -239,7 +239,7 @@ async def offer_swap(call: ApiCall, body: SwapWish) -> Offer:
         ("price impact", f"{quote.price_impact_percent} %"),
         ("swap fee", ", then ".join(quote.pool_fees)),
     ]
-    offer = Offer(request if body.wallet else None, "Swap", names_payment=True, gets=gets)
+    offer = RouteOffer(request if body.wallet else None, "Swap", names_payment=True, gets=gets)
     offer.rows, offer.slippage = rows, slippage
     offer.is_trade = True
     offer.unquoted_request = structs.replace(request, min_out=None)
@@ -271,7 +271,7 @@ def _find_pool_sat_value(names: Iterable[str], price: float | None) -> tuple[str
     return _find_sat_value({first: 1, second: Fraction(price or 0)})
 
 
-def _format_rate(gets: Mapping[str, int], reader: Reader) -> str:
+def _format_rate(gets: Mapping[str, int], reader: ErrorReader) -> str:
     """Return a rounded price of the more valuable token."""
     wholes = {
         name: Fraction(abs(units), reader.get_unit(name).scale) for name, units in gets.items()
@@ -285,7 +285,7 @@ def _format_rate(gets: Mapping[str, int], reader: Reader) -> str:
     return f"1 {base_label.replace('sats of', 'sat of')} = {number} {other_label}"
 
 
-async def offer_order(call: ApiCall, body: orders.OrderToPreview) -> Offer:
+async def offer_order(call: ApiCall, body: orders.OrderToPreview) -> RouteOffer:
     """The card of an order."""
     terms, amount_out, loss = await orders.quote_order(call, body)
     units, sold, bought = terms.request.amount_in, terms.direction.sold, terms.direction.bought
@@ -302,7 +302,7 @@ async def offer_order(call: ApiCall, body: orders.OrderToPreview) -> Offer:
         f"now, so this order {outlook}. The keeper's tip is {format_amount(terms.request.tip)}."
     )
     call.warnings.extend(filter(None, [loss]))
-    return Offer(
+    return RouteOffer(
         orders.NewOrder(**fields) if body.wallet else None,
         "Place order",
         gets={sold.name: -units},
@@ -317,7 +317,7 @@ async def offer_order(call: ApiCall, body: orders.OrderToPreview) -> Offer:
     )
 
 
-async def offer_order_cancellation(call: ApiCall, body: orders.OfOrder) -> Offer:
+async def offer_order_cancellation(call: ApiCall, body: orders.OfOrder) -> RouteOffer:
     """The card for cancelling an order."""
     order = await orders.read_requested_order(call, body.order)
     reader = make_reader(call, in_btc=body.in_btc)
@@ -329,20 +329,22 @@ async def offer_order_cancellation(call: ApiCall, body: orders.OfOrder) -> Offer
         ("limit price", replace(order, direction=direction).format_limit_price()),
     ]
     note = "This cancels the order, and returns its tip and the sats of its token output."
-    return Offer(body, "Cancel the order", rows=rows, details={"notes": [note]})
+    return RouteOffer(body, "Cancel the order", rows=rows, details={"notes": [note]})
 
 
 # ---- liquidity
 
 
-def _offer_liquidity(call: ApiCall, quote: LiquidityQuote, request: Any, slippage: int) -> Offer:
+def _offer_liquidity(
+    call: ApiCall, quote: LiquidityQuote, request: Any, slippage: int
+) -> RouteOffer:
     limits = quote.compute_worst_gets(slippage)
     has_shares = quote.prices is None
     is_deposit = quote.max_in is not None
     if has_shares and is_deposit:
         shares = call.session.labels.format_token(quote.pool.token)
         limits[shares] = math.floor(quote.size * (1 - Fraction(slippage, PER_WHOLE)))
-    offer = Offer(request, "Add liquidity", gets=quote.gets, limits=limits, slippage=slippage)
+    offer = RouteOffer(request, "Add liquidity", gets=quote.gets, limits=limits, slippage=slippage)
     offer.rows = quote.format_card_rows(slippage)
     offer.is_trade = is_deposit
     if not quote.loss_warning:
@@ -365,7 +367,7 @@ def _read_liquidity_slippage(
     return read_slippage(body.slippage, body.slippage_percent, SLIPPAGE)
 
 
-async def offer_liquidity_deposit(call: ApiCall, body: liquidity_calls.DepositWish) -> Offer:
+async def offer_liquidity_deposit(call: ApiCall, body: liquidity_calls.DepositWish) -> RouteOffer:
     """The card for adding liquidity."""
     try:
         quote = await liquidity_calls.make_deposit_quote(call, body)
@@ -409,7 +411,7 @@ def _decode_terms(text: str | None) -> LiquidityTerms:
     return LiquidityTerms.decode(text or "")
 
 
-async def offer_liquidity_removal(call: ApiCall, body: liquidity_calls.RemovalWish) -> Offer:
+async def offer_liquidity_removal(call: ApiCall, body: liquidity_calls.RemovalWish) -> RouteOffer:
     """The card for removing liquidity."""
     quote = await liquidity_calls.make_removal_quote(call, body)
     slippage = _read_liquidity_slippage(body)
@@ -431,18 +433,18 @@ async def offer_liquidity_removal(call: ApiCall, body: liquidity_calls.RemovalWi
     return offer
 
 
-async def offer_fee_collection(call: ApiCall, body: liquidity_calls.FeeCollection) -> Offer:
+async def offer_fee_collection(call: ApiCall, body: liquidity_calls.FeeCollection) -> RouteOffer:
     """The card for collecting a position's fees."""
     rows = [] if body.position is None else [("position", str(body.position))]
     provider = read_provider(await liquidity.open_requested_pool(call))
     sat_value = _find_pool_sat_value(provider.market.names, provider.price)
-    return Offer(body, "Collect fees", rows=rows, sat_value=sat_value)
+    return RouteOffer(body, "Collect fees", rows=rows, sat_value=sat_value)
 
 
 # ---- other apps
 
 
-async def offer_action(call: ApiCall, body: actions.Trial) -> Offer:
+async def offer_action(call: ApiCall, body: actions.Trial) -> RouteOffer:
     """The card of an action."""
     preview, rows = await actions.preview_with_effect_rows(call, body)
     details = {
@@ -455,7 +457,7 @@ async def offer_action(call: ApiCall, body: actions.Trial) -> Offer:
     paid_tokens = [name for name, units in preview.gets.items() if int(units) < 0]
     if preview.max is not UNSET and preview.max.payment == "in" and paid_tokens == ["sats"]:
         details["notes"] = [f"Max leaves at least {format_amount(FEE_RESERVE)}, for later fees."]
-    return Offer(
+    return RouteOffer(
         actions.Use(**structs.asdict(body), preview=preview.id),
         "Send",
         unquoted_request=actions.Use(**_omit_limits(body)),
@@ -468,11 +470,11 @@ async def offer_action(call: ApiCall, body: actions.Trial) -> Offer:
     )
 
 
-async def offer_steps(call: ApiCall, body: together.StepsWish) -> Offer:
+async def offer_steps(call: ApiCall, body: together.StepsWish) -> RouteOffer:
     """The card of several steps in one transaction."""
     preview, rows = await together.preview_with_step_rows(call, body)
     unquoted_request = structs.replace(together.StepsRequest(**_omit_limits(body)), at_least={})
-    return Offer(
+    return RouteOffer(
         together.StepsRequest(**structs.asdict(body), preview=preview.id),
         "Send",
         unquoted_request=unquoted_request,
@@ -484,11 +486,11 @@ async def offer_steps(call: ApiCall, body: together.StepsWish) -> Offer:
     )
 
 
-async def offer_escrow(_: ApiCall, body: actions.Escrow) -> Offer:
+async def offer_escrow(_: ApiCall, body: actions.Escrow) -> RouteOffer:
     """The card for placing an escrow."""
-    return Offer(body, "Place", names_payment=True)
+    return RouteOffer(body, "Place", names_payment=True)
 
 
-async def offer_escrow_return(_: ApiCall, body: actions.OfEscrow) -> Offer:
+async def offer_escrow_return(_: ApiCall, body: actions.OfEscrow) -> RouteOffer:
     """The card for taking back an escrow."""
-    return Offer(body, "Send")
+    return RouteOffer(body, "Send")

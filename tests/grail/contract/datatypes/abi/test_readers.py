@@ -16,7 +16,7 @@ from scenarios.risks import accept_all_risks
 import grail
 from grail import U64, Guarded, PooledApp, action
 from grail.contract.datatypes.abi.composites import GuardedCoinsType, NoteType
-from grail.contract.datatypes.abi.parsing import Scope, parse_parameter_type
+from grail.contract.datatypes.abi.parsing import AppTypeNames, parse_parameter_type
 from grail.contract.datatypes.abi.scalars import APP, SCALARS, Internal
 from grail.contract.language.texts import encode_text_as_number
 from grail.contract.pipeline.pooled_compiler import describe
@@ -226,7 +226,7 @@ PIECES = ["list[", "Signed[", "]", "[1..8]", "Number", "Root", "Loan", ", ", ","
 @example("list[Root][1..8]", "1")
 @example("Signed[Loan a:Future]", "")
 def test_any_text_of_a_strangers_description_is_a_type_with_the_same_bytes(written, word):
-    type_ = parse_parameter_type(written, Scope(("Loan",), None, ("box",)))
+    type_ = parse_parameter_type(written, AppTypeNames(("Loan",), None, ("box",)))
     assert type_.name == written
     with suppress(InvalidInput):
         type_.from_text(word)
