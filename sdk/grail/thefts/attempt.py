@@ -16,7 +16,6 @@ from grail.client.chain.stolen_funds import (
     describe_theft,
     format_funds,
     is_destroyed,
-    is_void,
     sum_funds,
 )
 from grail.client.deposits import PendingDeposit
@@ -346,7 +345,7 @@ def _describe_effect(session: Session, thief: Account, assembled: Assembled) -> 
     gains = f"{thief.name} got {format_funds(+gained, labels) or 'nothing'}{fee_text}"
     effect = "; ".join(filter(None, (losses, gains))) + "."
     verdict = session.ledger.get_verdict(tx.txid)
-    if verdict is not None and is_void(verdict) and assembled.spell and any(assembled.spell.outs):
+    if verdict is not None and verdict.is_void and assembled.spell and any(assembled.spell.outs):
         effect += (
             " Wallets check the rules too, and treat this transaction's tokens and states as void:"
             " nobody has them now."

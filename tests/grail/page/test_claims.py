@@ -153,6 +153,9 @@ def test_a_stolen_deposit_is_in_its_owners_history_and_in_no_bystanders(served, 
         assert "70,000 sats" in entry.summary
         assert str(txid) in read_html(served, "wallets/alice")
         assert str(txid) not in read_html(served, "wallets/tom")
+        if cause == "corrupt operators":
+            assert deposit.spent.now.why == "void"
+            assert "became zkBTC" not in str(deposit)
 
 
 def test_a_check_that_was_switched_off_is_not_shown_as_passed(served):

@@ -50,9 +50,9 @@ def find_thefts(session: Session, contract: Contract) -> list[PublishedTheft]:
 def read_theft(session: Session, contract: Contract, tx: Tx) -> PublishedTheft | None:
     """Return what a transaction has stolen from one app, or None if it has not."""
     verdict = session.ledger.get_verdict(tx.txid)
-    if verdict is None or not (is_void(verdict) or _was_let_through(verdict, contract)):
+    if verdict is None or not (verdict.is_void or _was_let_through(verdict, contract)):
         return None
-    return _measure_theft(session, contract, tx, is_void=is_void(verdict))
+    return _measure_theft(session, contract, tx, is_void=verdict.is_void)
 
 
 def describe_theft(session: Session, tx: Tx) -> str:
@@ -87,11 +87,6 @@ def has_stolen_deposit(session: Session, tx: Tx, owner_script: bytes) -> bool:
     """Whether a transaction is the theft of a deposit that this script should have got."""
     theft = read_theft(session, session.zkbtc, tx)
     return theft is not None and owner_script in theft.depositors
-
-
-def is_void(verdict: Validated) -> bool:
-    """Whether a transaction is known to break a rule, so that its outputs have no charms."""
-    return verdict.refusal is not None and not verdict.unknown
 
 
 def is_destroyed(session: Session, contract: Contract) -> bool:
