@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Compiles the crate for Pyodide, into build/lite/_native.wasm. lite/build.py installs the tools.
+# `lite/crate.sh NAME` instead runs the crate's tests that have this name, for the same target, in Node.js.
 set -euo pipefail
 cd "$(dirname "$0")/../build/lite"
 
@@ -19,8 +20,15 @@ for crate in bitcoin bitcoinconsensus pyo3; do profile+=(--config "profile.relea
 for crate in ark-ff ark-bn254; do profile+=(--config "profile.release.package.$crate.overflow-checks=false"); done
 
 # --ignore-rust-version: this is conda-forge's newest Rust for Emscripten.
+options=(--manifest-path ../../sdk/native/Cargo.toml --locked --ignore-rust-version --release --lib "${profile[@]}"
+    --target $target --features pyo3/extension-module)
+
+if (($#)); then
+    # The tests never call Python, whose symbols stay undefined.
+    CARGO_TARGET_WASM32_UNKNOWN_EMSCRIPTEN_RUNNER=node \
+        EMCC_CFLAGS="-sERROR_ON_UNDEFINED_SYMBOLS=0 -sALLOW_MEMORY_GROWTH -sSTACK_SIZE=4MB" exec cargo test "${options[@]}" "$1"
+fi
+
 # --oformat=bare: the step after linking in Emscripten 4.0.9 cannot read Rust's symbol names.
-cargo rustc --manifest-path ../../sdk/native/Cargo.toml --locked --ignore-rust-version --release --lib "${profile[@]}" \
-    --crate-type cdylib --target $target --features pyo3/extension-module \
-    -- -C link-arg=-sSIDE_MODULE=2 -C link-arg=--oformat=bare
+cargo rustc "${options[@]}" --crate-type cdylib -- -C link-arg=-sSIDE_MODULE=2 -C link-arg=--oformat=bare
 cp target/$target/release/_native.wasm .
