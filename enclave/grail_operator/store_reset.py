@@ -1,4 +1,9 @@
-"""`grail operator run --afresh`: gives an enclave an empty store, if nobody needs its key."""
+"""`grail operator run --afresh`: gives an enclave an empty store, if nobody needs its key.
+
+A *statement* has an enclave's public messages in a founding or a change of the roster, such as its
+agreement to a *proposal* for the next roster. A *notice* is a signed statement that hosts pass on.
+The `Board` has the notices that this operator keeps; `board.state.own` is that of its own enclave.
+"""
 
 from __future__ import annotations
 
@@ -31,6 +36,7 @@ def check_no_pending_seat(board: Board) -> None:
     policy = board.charter.policy
     if own_notice is None:
         return
+    # A blocker is what a roster still waits for. If it is stuck, waiting will not help.
     if board.is_founding and own_notice.statement.founded:
         try:
             blocker = first_roster.find_founding_blocker(policy, board.statements)
@@ -85,6 +91,10 @@ def check_share_not_needed(board: Board, rosters: Sequence[Roster], final_count:
 
 
 async def _check_key_unused_on_chain(board: Board, node: tuple[str, str]) -> None:
+    """Raise `InvalidInput` if a roster on the chain needs the key, or is still unconfirmed.
+
+    `node` has the node's URL and the path of its cookie file.
+    """
     async with Node(*node) as client:
         await check_node_chain(client, board.charter)
     session = await invites.open_chain_only_session(

@@ -1,9 +1,13 @@
 """Runs a module of an image of release 0.3.0 or 0.4.0, whose certificate authorities do not expire.
 
 `launch.build_python_command` passes this file to the image's Python:
-`-c SOURCE MODULE ARGUMENT...`. It gives the image the two rules of
-`grail.protocol.attestation.emulated`. The image's files stay as they
-were measured. Only emulated hardware runs it (docs/decisions/0126).
+`-c SOURCE MODULE ARGUMENT...`. It patches in two rules that later images have
+(`grail.protocol.attestation.emulated`):
+
+- In an attestation's chain of certificates, an authority's expiry is ignored. The leaf's is not.
+- In TLS with the emulated key service, the dates of certificates are ignored.
+
+The image's files stay as they were measured. Only emulated hardware runs it (docs/decisions/0126).
 """
 
 import runpy
@@ -11,10 +15,11 @@ import sys
 from importlib.machinery import ModuleSpec, PathFinder
 from typing import Any
 
-NO_CHECK_TIME = 0x200000
+NO_CHECK_TIME = 0x200000  # OpenSSL's X509_V_FLAG_NO_CHECK_TIME
 
 
 def _patch_chain(module: Any) -> None:
+    """Check an authority, whose certificate `signs` others, at its expiry at the latest."""
     check = module.ChainLink.check
 
     def check_ignoring_expiry(link: Any, *, signs: bool, below: int, time: Any) -> None:
@@ -25,6 +30,7 @@ def _patch_chain(module: Any) -> None:
 
 
 def _patch_key_service(module: Any) -> None:
+    """Turn off the check of dates in the TLS context for the key service."""
     trust = vars(module)["_trust"]
 
     def trust_ignoring_dates(*args: Any) -> tuple[str, Any]:

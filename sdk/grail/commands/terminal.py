@@ -49,7 +49,7 @@ LOCAL_EXITS = (0, 1, 2)
 """The exit codes of a verb that needs no network."""
 
 READ_EXITS = (0, 1, 2, 4)
-"""The exit codes of a verb that only reads from a network."""
+"""The exit codes of a verb that needs a network, but not the operators' signatures."""
 
 SIGNING_EXITS = (0, 1, 2, 3, 4)
 """The exit codes of a verb that asks operators to sign."""

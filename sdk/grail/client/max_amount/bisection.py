@@ -2,6 +2,11 @@
 
 An app may have a minimum and gaps, so this can miss a narrow range. It never returns an amount that
 a trial has not accepted.
+
+A rejected trial's `excess` is the left side of its failed comparison less the right side, or the
+units that the wallet lacks. So it is negative if the left side is too small, and reaches zero at
+about the rule's limit. A *plateau* is a range of accepted amounts that all move the same, as when
+an app caps a repayment at the debt.
 """
 
 from __future__ import annotations
@@ -34,7 +39,7 @@ def find_largest(trials: Trials, top: int) -> int:
 
 
 def find_plateau_start(trials: Trials, largest: int) -> int:
-    """Return the smallest positive amount that moves the same as an accepted one."""
+    """Return the smallest positive amount that moves the same as the accepted `largest`."""
     if trials.move_alike(largest, 1):
         return 1
     # Most plateaus begin at the size of a payment, which saves a bisection.
@@ -64,6 +69,7 @@ def _infer_lot(trials: Trials) -> int | None:
 
 
 def _bisect(trials: Trials, top: int) -> int:
+    """Return the largest accepted amount, or 0, by estimates of the limit and by bisection."""
     _descend(trials, top)
     gap_trials = 0
     estimates = 0
@@ -124,6 +130,7 @@ def _estimate_limit(trials: Trials, amount: int) -> int | None:
     far_excess = trials.rejected[far_amount].excess
     if excess is None or far_excess is None or excess == far_excess:
         return None
+    # The zero of the line through both excesses, whichever sign they have.
     return amount + (-excess * (far_amount - amount)) // (far_excess - excess)
 
 

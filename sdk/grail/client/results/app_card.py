@@ -1,4 +1,7 @@
-"""Lays out the card of a deployed app: key figures, a chart, its state and its methods."""
+"""Lays out the card of a deployed app: key figures, a chart, its state and its methods.
+
+A card is the display of a result in a notebook.
+"""
 
 from __future__ import annotations
 
@@ -151,6 +154,7 @@ def _render_metrics(app: AppSource) -> tuple[Html, bool]:
         with charge_runs_to(Allowance(app.max_work)):
             source = app.open_metrics()
             specs = source.evaluator.specs.values()
+            # Kind 0 is the main UTXO: such a metric takes no guarded coin.
             has_own_figures = any(not spec.kind and not spec.is_view for spec in specs)
             return render_metrics(source), has_own_figures
     except Exception as error:  # noqa: BLE001 -- the app's own code may raise anything
@@ -221,6 +225,7 @@ def _list_recent_prices(app: AppSource) -> list[tuple[int | None, float | None]]
 
 
 def _render_overview(app: AppSource, state: CoinView, units: ViewUnits) -> Html:
+    """Render the default key figures, from holdings and fields, and a chart of one of them."""
     count, lazy_positions = app.read_positions()
     positions = list(lazy_positions) if count <= MAX_POSITIONS else []
     calls = app.list_recent_calls()
@@ -229,6 +234,8 @@ def _render_overview(app: AppSource, state: CoinView, units: ViewUnits) -> Html:
     field_units = find_field_units(app.labels.format_token(app.contract.token), state, units)
     series = collect_series(calls, state, holdings, units, field_units)
 
+    # A series' key is "holds TOKEN" for a holding, "units issued" for the app's shares, or else a
+    # field's path, such as `curve.price`. A chart is named by that path, or else by the label.
     chartable = {}
     for key, each in series.items():
         is_holding = key.startswith("holds ")

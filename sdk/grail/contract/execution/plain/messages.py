@@ -16,7 +16,11 @@ from grail.crypto.poseidon import poseidon
 
 
 class PlainSigned(Signed[Any]):
-    """A message, made from its private inputs by name."""
+    """A message, made from its private inputs by name: its fields, the key and the signature.
+
+    A message type's `shape` names the flat fields, `parts` has their types, and `form` is the type
+    of the record that they make up.
+    """
 
     __slots__ = ("_inputs", "_shape")
 
@@ -30,18 +34,21 @@ class PlainSigned(Signed[Any]):
         self._inputs = inputs
 
     def require_signed(self, key: Any) -> None:
-        """See `Signed.require_signed`."""
+        """Reject the call unless this `PublicKey` signed the message for this app and network."""
         self._use_message()
         self._verify_signature(PlainPublicKey.assigned(key).number)
 
     def _use_message(self) -> Any:
-        self._used_at = "", 0  # only the compiler needs the line
+        """Return the record, and mark the message as used."""
+        self._used_at = "", 0  # the file and line of the first use, which only the compiler needs
         return self._message
 
     def _verify_signature(self, key: int) -> None:
+        # (x, y) is the signer's point, whose hash is `key`; (rx, ry, s) is the EdDSA signature.
         *fields, x, y, rx, ry, s = map(self._inputs.__getitem__, self._shape.inputs)
         if poseidon([x, y]) != key:
             raise Refusal(WRONG_KEY)
+        # The scope is the app and the network, so the signature is valid nowhere else.
         digest = self._shape.digest(get_plain_call().scope, fields)
         if not is_valid_signature(digest, x, y, rx, ry, s):
             raise Refusal(WRONG_SCOPE)
