@@ -1,7 +1,8 @@
 """SHA-256 (FIPS 180-4) in a circuit, with about 17,500 constraints for each block of 64 bytes.
 
 Each constraint has one solution for its new wire, given the wires before it, or is part of a split
-into bits. So a prover has no choice. All messages of one shape share one `Gadget`.
+into bits. So a prover has no choice. All messages of one shape share one `Gadget`: a block of
+constraints that is traced once. A shape has a message's constant bytes, and None for each input.
 """
 
 from __future__ import annotations
@@ -46,9 +47,11 @@ def sha256(message: Sequence[Field | bytes]) -> tuple[Field, Field]:
     gadget = _build_gadget(shape)
     secret = any(part.secret for part in variable_parts)
     with circuit.open_statement(WRONG_HASH_MESSAGE):
-        for part in variable_parts:  # the gadget reads the last wires
+        # The gadget reads the circuit's last wires, so each product is made only for its new wire.
+        # The guard is 0 in a branch that is not taken, which makes the input 0: always in range.
+        for part in variable_parts:
             circuit.multiply(part, Field.constant(1) if circuit.guard is None else circuit.guard)
-        shift = circuit.apply(gadget)
+        shift = circuit.apply(gadget)  # the offset from its wires' numbers to this circuit's
     high, low = (Field({wire + shift: 1}, circuit, secret=secret) for [wire] in gadget.outputs)
     return high, low
 
