@@ -26,7 +26,7 @@ options=(--manifest-path ../../sdk/native/Cargo.toml --locked --ignore-rust-vers
 if (($#)); then
     # The tests never call Python, whose symbols stay undefined.
     CARGO_TARGET_WASM32_UNKNOWN_EMSCRIPTEN_RUNNER=node \
-        EMCC_CFLAGS="-sERROR_ON_UNDEFINED_SYMBOLS=0 -sALLOW_MEMORY_GROWTH -sSTACK_SIZE=4MB" exec cargo test "${options[@]}" "$1"
+        EMCC_CFLAGS="-Wl,--unresolved-symbols=ignore-all -sERROR_ON_UNDEFINED_SYMBOLS=0 -sALLOW_MEMORY_GROWTH -sSTACK_SIZE=4MB" exec cargo test "${options[@]}" "$1"
 fi
 
 # --oformat=bare: the step after linking in Emscripten 4.0.9 cannot read Rust's symbol names.
