@@ -109,7 +109,7 @@ def test_equal_names_of_two_students_and_a_local_one_stay_apart(register):
     assert labels.names == ("zkBTC", "TOK", "TOK@ann")
     assert labels.owners == {ANN.script: "alice@ann", BEN.script: "alice@ben"}
     assert script_of("alice@ben", store, REGTEST) == BEN.script
-    assert pickle.loads(pickle.dumps(labels)).show(hers) == "TOK@ann"
+    assert pickle.loads(pickle.dumps(labels)).format_token(hers) == "TOK@ann"
     register.enroll_student("a", "anna")
     store.write(class_names.FILE, register.save())
     labels.read_class()

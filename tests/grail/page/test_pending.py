@@ -125,8 +125,9 @@ def test_a_pending_call_in_stages_has_all_its_steps_and_their_sum(served):
         bought = sum(t.swap("POOL", "TOK", units).gets["GOLD"] for units in (1_000, 2_000))
         t.use(net.app("FUND").pledge(500))
     [pending] = list_pending(served).values()
-    name = "POOL: Swap, POOL: Swap, FUND: Pledge"
-    assert f"“{name}”" in pending["summary"]
+    name = pending["summary"].partition("“")[2].partition("”")[0]
+    # Within a stage, the apps are in the order of their random ids.
+    assert sorted(name.split(", ")) == ["FUND: Pledge", "POOL: Swap", "POOL: Swap"]
     assert pending["summary"].endswith(f"(pays 3,500 TOK; gets {bought} GOLD)")
     assert "pays 3,500 TOK" in served.http.get(served.url + "apps/POOL").text
     card = served.post("card/cancel", wallet="bob", txid=pending["txid"])
