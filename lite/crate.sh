@@ -20,15 +20,19 @@ for crate in bitcoin bitcoinconsensus pyo3; do profile+=(--config "profile.relea
 for crate in ark-ff ark-bn254; do profile+=(--config "profile.release.package.$crate.overflow-checks=false"); done
 
 # --ignore-rust-version: this is conda-forge's newest Rust for Emscripten.
-options=(--manifest-path ../../sdk/native/Cargo.toml --locked --ignore-rust-version --release --lib "${profile[@]}"
+options=(--manifest-path ../../sdk/native/Cargo.toml --locked --ignore-rust-version --release "${profile[@]}"
     --target $target --features pyo3/extension-module)
 
 if (($#)); then
-    # The tests never call Python, whose symbols stay undefined.
-    CARGO_TARGET_WASM32_UNKNOWN_EMSCRIPTEN_RUNNER=node \
-        EMCC_CFLAGS="-Wl,--unresolved-symbols=ignore-all -sERROR_ON_UNDEFINED_SYMBOLS=0 -sALLOW_MEMORY_GROWTH -sSTACK_SIZE=4MB" exec cargo test "${options[@]}" "$1"
+    # Pyodide answers so, and only then does rayon work without threads.
+    printf '#include <errno.h>\nint __wrap_pthread_create(void *t, void *a, void *f, void *x) { return ENOTSUP; }\n' >no_threads.c
+    link=("$PWD/no_threads.c" -Wl,--wrap=pthread_create -sALLOW_MEMORY_GROWTH -sSTACK_SIZE=4MB)
+    link+=(-Wl,--unresolved-symbols=ignore-all -sERROR_ON_UNDEFINED_SYMBOLS=0)  # the tests never call Python
+    link+=(-O0)  # conda-forge's wasm-opt is too old for Emscripten's options
+    cargo rustc "${options[@]}" --tests -- -C "link-args=${link[*]}"
+    exec node "$(ls -t target/$target/release/deps/_native-*.js | head -1)" "$1"
 fi
 
 # --oformat=bare: the step after linking in Emscripten 4.0.9 cannot read Rust's symbol names.
-cargo rustc "${options[@]}" --crate-type cdylib -- -C link-arg=-sSIDE_MODULE=2 -C link-arg=--oformat=bare
+cargo rustc "${options[@]}" --lib --crate-type cdylib -- -C link-arg=-sSIDE_MODULE=2 -C link-arg=--oformat=bare
 cp target/$target/release/_native.wasm .
