@@ -242,7 +242,7 @@ def test_a_refresh_does_not_examine_payments_that_only_wait_for_blocks(
         alice.pay(1_000, alice)
     alice.balance()
     assert len(list(session.outbox)) == 6
-    for owner, name in ((Outbox, "status"), (Ledger, "is_live"), (Txid, "from_hex")):
+    for owner, name in ((Outbox, "get_status"), (Ledger, "is_live"), (Txid, "from_hex")):
         only_mempool = 5 if owner is Txid else 0  # the node names its transactions as text
         assert calls_of(owner, name, lambda: local.height) <= only_mempool + 2
 

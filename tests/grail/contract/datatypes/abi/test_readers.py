@@ -131,7 +131,7 @@ def test_a_seal_is_also_given_by_its_secret_and_no_error_repeats_that(world):
 
 
 def test_each_registered_type_is_tested_here(simulation):
-    tested = {simulation.opened(name)[1].method("put").types["value"] for name in TYPES}
+    tested = {simulation.opened(name)[1].get_method("put").types["value"] for name in TYPES}
     tested.add(APP)  # the table of pairs reads it: it needs an app with an interface
     assert tested == {each for each in SCALARS.values() if not isinstance(each, Internal)}
 
