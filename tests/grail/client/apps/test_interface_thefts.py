@@ -86,7 +86,7 @@ def test_the_work_of_a_call_does_not_double_with_each_callee(relays):
         method = app.description.get_method("on_swap")
         call = app.prepared(method, app.reader.read(method, (5,), {}))
         with work.charge_runs_to(allowance):
-            assert call.app.ask(call.asked).result == 30
+            assert call.app.compute_outcome(call.asked).result == 30
         return 10**12 - allowance.left
 
     assert work_of(relays[8]) < 5 * work_of(relays[4])
