@@ -55,6 +55,7 @@ from grail.contract.datatypes.maps.journal import Column
 from grail.contract.datatypes.values import NOBODY
 from grail.display.hidden_fields import Hidden
 from grail.errors import InvalidInput
+from grail.payments.receipt import Opened
 from grail.protocol.charms import app as charms
 from grail.protocol.charms.app import App, Contract, script_fe
 from grail.protocol.charms.public_inputs import MAX_ROWS
@@ -358,6 +359,8 @@ class ArgumentReader:
     def app(self, given: Any) -> int:
         """Return the stored number of an app."""
         hint = _APP_HINT
+        if isinstance(given, Opened):  # the result of create_pool()
+            given = given.pool
         token = getattr(given, "token", given)
         token = self._labels.resolve_app(token) if isinstance(token, str) else token
         if not isinstance(token, App):

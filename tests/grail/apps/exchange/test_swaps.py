@@ -34,6 +34,14 @@ def test_a_swap_returns_the_gain_and_its_adapter_keeps_nothing(either):
         alice.use(buyer.buy(8_000, min_out=5_001))
 
 
+def test_the_result_of_create_pool_is_an_exchange(either):
+    alice = either.wallet("alice")
+    pool = alice.create_pool("USD", 10**6, "GOLD", 10**6, name="FRESH")
+    buyer = deploy_buyer(alice, pool)
+    expected = either.pool("FRESH").quote("USD", 8_000).amount_out
+    assert alice.use(buyer.buy(8_000)).returned == expected
+
+
 def test_results_name_the_exchange_and_the_app_that_trades(either):
     alice = either.wallet("alice")
     shop = open_shop(alice)
