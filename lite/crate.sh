@@ -24,7 +24,7 @@ options=(--manifest-path ../../sdk/native/Cargo.toml --locked --ignore-rust-vers
     --target $target --features pyo3/extension-module)
 
 if (($#)); then
-    # Pyodide answers so, and only then does rayon work without threads.
+    # rayon falls back to one thread only if creating a thread fails with ENOTSUP.
     printf '#include <errno.h>\nint __wrap_pthread_create(void *t, void *a, void *f, void *x) { return ENOTSUP; }\n' >no_threads.c
     link=("$PWD/no_threads.c" -Wl,--wrap=pthread_create -sALLOW_MEMORY_GROWTH -sSTACK_SIZE=4MB)
     link+=(-Wl,--unresolved-symbols=ignore-all -sERROR_ON_UNDEFINED_SYMBOLS=0)  # the tests never call Python

@@ -152,8 +152,7 @@ def render_vault_losses(session: Session, reserves: Reserves) -> Html | None:
     if (shortfall := reserves.supply - reserves.vault) > 0:
         notices.append(
             f"zkBTC is not fully backed: {format_amount(shortfall)} are missing from the vault. "
-            "Not all "
-            "holders can peg out."
+            "Not all holders can peg out."
         )
     rows = [
         (describe_vault_loss(theft), render_tx_link(theft.txid))

@@ -110,8 +110,7 @@ def draft_peg_out(
         fee = assembled.fee + missing
         error = InvalidInput(
             f"burning {format_amount(burn, 'zkBTC')} pays {format_amount(max(dust - missing, 0))}, "
-            "expected at "
-            f"least {dust:,} after the fee of {fee:,}"
+            f"expected at least {dust:,} after the fee of {fee:,}"
         )
         raise add_minimum(error, max(burn + missing, SHARE * fee), fee)
     return assembled

@@ -355,8 +355,7 @@ class Quotes:
                 return fill
         raise InvalidInput(
             f"no payment buys {format_amount(wanted, self.get_denomination(1 - side))} "
-            f"at {self.name}, "
-            "which holds "
+            f"at {self.name}, which holds "
             f"{format_short_amount(self.reserves[1 - side], self.get_denomination(1 - side))}",
             hint="buy less",
         )

@@ -79,8 +79,7 @@ class ChainedLoss(NamedTuple):
             f"steps {', '.join(numbers)} together would get "
             f"{format_amount(loss.amount_out, token)}, "
             f"but {format_short_amount(loss.fair, token)} at the prices before the first of them: "
-            "this "
-            "trade is large for its pools. "
+            "this trade is large for its pools. "
             f"You would lose {format_loss(loss.basis_points)} to price impact"
         )
 

@@ -49,8 +49,7 @@ def check_repeat(
     message = (
         f"already sent{f' as {txid}' if txid else ''}: an earlier call with other limits "
         f"{'paid' if missed.units < 0 else 'got'} {format_amount(abs(missed.units), token)}, "
-        "but you "
-        f"{'pay at most' if missed.minimum < 0 else 'want at least'} "
+        f"but you {'pay at most' if missed.minimum < 0 else 'want at least'} "
         f"{format_amount(abs(missed.minimum), token)}"
     )
     current, bound, name = missed.units, missed.minimum, "minimum"
