@@ -1,8 +1,8 @@
 """Names what a user loses because a callee's payment to the called app arrives only later.
 
-A deploy rejects most apps that would pay too little (`contract.callee_checks`), but not those of
-older releases, nor a payee that only a call or a later state reveals. Nor does it reject an app
-that only records such a payment, because a treasury does that too.
+A deploy rejects most apps that would pay or credit too little (`contract.callee_checks`), but not
+those of older releases, nor a payee that only a call or a later state reveals. Nor does it reject
+an app that only records what it collects, because a treasury does that too.
 """
 
 from __future__ import annotations

@@ -59,7 +59,7 @@ def _list_app_values(app: Any) -> list[str]:
 
 
 def check_late_flows(app: Any, flows: LateFlows, values: FieldValues) -> None:
-    """Raise `InvalidInput` if a payout would miss a callee's payment, or nothing collects one."""
+    """Raise `InvalidInput` if an amount would miss a callee's payment, or nothing collects one."""
     for use in flows.uses:
         balance_token = values.resolve(use.balance)
         late_tokens = _iter_late_tokens(use.payment, values)
@@ -112,8 +112,8 @@ def _may_pay_caller(difference: BalanceDifference, values: FieldValues) -> bool:
 
 def _explain_difference(app: Any, difference: BalanceDifference) -> Flaw:
     return Flaw(
-        difference.line,
-        f"this amount depends on what {difference.call} adds to the app's balance of "
+        difference.site.line,
+        f"{difference.site.label} depends on what {difference.call} adds to the app's balance of "
         f"{_name_asset(app, difference.balance)}. That is always 0, because neither pay= nor get= "
         "names it. The callee may pay it `to=` this app, but only a later transaction can collect "
         "such a payment. So this user would miss it, and a later one would get it",
@@ -133,8 +133,8 @@ def _name_asset(app: Any, balance: FieldPath) -> str:
 def _explain_use(app: Any, use: LateUse) -> Flaw:
     asset = _name_asset(app, use.balance)
     return Flaw(
-        use.line,
-        f"this amount depends on the app's balance of {asset}, or on tx.collect of it. But "
+        use.site.line,
+        f"{use.site.label} depends on the app's balance of {asset}, or on tx.collect of it. But "
         f"{use.payment.call} pays that `to=` this app, and only a later transaction can "
         "collect such a payment. So this user would miss it, and a later one would get it",
         "let the callee pay the user directly, as in receiver=tx.sender; or call an action that "

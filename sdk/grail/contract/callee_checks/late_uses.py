@@ -1,4 +1,4 @@
-"""Finds the amounts that an app pays its users, and that a callee's late payment would change.
+"""Finds the amounts that an app pays or stores, and that a callee's late payment would change.
 
 The class is traced once more. After each call, a new wire, the *probe*, is added to each balance:
 it stands for a payment that the author may expect to have arrived. An amount uses a token if the
@@ -17,11 +17,18 @@ from typing import Any, NamedTuple, cast
 from grail.contract.app_class.layout import Layout
 from grail.contract.app_class.parameters import iter_parameters
 from grail.contract.app_class.swaps import TRADE_SIGNATURE
-from grail.contract.app_class.utxo_classes import SATS, TokenRef, get_coin_units, get_fields
+from grail.contract.app_class.utxo_classes import (
+    SATS,
+    TokenRef,
+    elements_of,
+    get_coin_units,
+    get_fields,
+)
 from grail.contract.callee_checks.field_values import FieldPath
 from grail.contract.compiled import description
 from grail.contract.datatypes.declarations.app_values import AppId
 from grail.contract.datatypes.declarations.chosen_tokens import Chosen
+from grail.contract.datatypes.maps.journal import MapShape
 from grail.contract.datatypes.own_tokens import identity
 from grail.contract.datatypes.values import Id, Number, Owner, Token
 from grail.contract.execution.branches import TrialFacts
@@ -62,22 +69,29 @@ class LatePayment(NamedTuple):
     token: FieldPath | InterfacePayment
 
 
-class LateUse(NamedTuple):
-    """A payout at `line` that depends on a `balance`, on a path with a late `payment`."""
+class AmountSite(NamedTuple):
+    """Where an action pays or stores an amount, and how a message names that amount."""
 
     line: Line
+    label: str = "this amount"
+
+
+class LateUse(NamedTuple):
+    """An amount at `site` that depends on a `balance`, on a path with a late `payment`."""
+
+    site: AmountSite
     balance: FieldPath
     payment: LatePayment
 
 
 class BalanceDifference(NamedTuple):
-    """A payout at `line` of what a `balance` gains in a `call` through an interface.
+    """An amount at `site` that is what a `balance` gains in a `call` through an interface.
 
     Unless that token is among the `bounds`, the difference is 0 in the circuit. `callee` is empty
     if a call chooses the app, or an action can replace it.
     """
 
-    line: Line
+    site: AmountSite
     balance: FieldPath
     call: str
     callee: FieldPath
@@ -224,37 +238,43 @@ class _PathAnalysis:
 
     def iter_payments(self, self_fields: Collection[str]) -> Iterator[LatePayment]:
         """Yield the late payments on this path. `self_fields` may hold the app's own address."""
-        code = inspect.unwrap(self._call.method).__code__
         for call, token in self._iter_late_payments(self._find_own_addresses(self_fields)):
-            yield LatePayment((code.co_filename, code.co_firstlineno), call, token)
+            yield LatePayment(self._locate_action(), call, token)
+
+    def _locate_action(self) -> Line:
+        code = inspect.unwrap(self._call.method).__code__
+        return code.co_filename, code.co_firstlineno
 
     def iter_uses(self, self_fields: Collection[str]) -> Iterator[LateUse]:
-        """Yield the uses of `iter_payments`."""
+        """Yield the amounts that miss a payment of `iter_payments`.
+
+        A treasury stores balances and what it collects, so of the stored values only a difference
+        of balances counts: no later call corrects it.
+        """
         if not (payments := list(self.iter_payments(self_fields))):
             return
         selves = self._find_own_addresses(self_fields)
         flow = self._build_data_flow()
         balances = self._list_balance_sources()
-        for line, amount in self._iter_user_payouts(flow, selves):
+        for site, amount in self._iter_user_payouts(flow, selves):
             sources = flow.find_sources(self._register(amount))
             for balance in (name for name in balances if balances[name] & sources):
-                yield from (LateUse(line, balance, payment) for payment in payments)
+                yield from (LateUse(site, balance, payment) for payment in payments)
+        for site, value in self._iter_stored_values():
+            for balance, _ in self._iter_measured_calls(flow, value):
+                yield from (LateUse(site, balance, payment) for payment in payments)
 
     def iter_differences(self, assigned_fields: Collection[str]) -> Iterator[BalanceDifference]:
-        """Yield the payouts that depend on a token only by its probes after interface calls."""
+        """Yield the amounts that depend on a token only by its probes after interface calls."""
         if not _list_interface_calls(self._call):
             return
-        apps = cast(_ProbedApps, self._call.others)
         paths = self._map_field_paths()
         flow = self._build_data_flow()
-        for line, amount in self._iter_user_payouts(flow, self._find_own_addresses(())):
-            sources = flow.find_sources(self._register(amount))
-            for ref, probes in apps.probes.items():
-                pairs = zip(probes, apps.probed_calls, strict=True)
-                calls = [call for probe, call in pairs if self._register(probe) in sources]
-                if None in calls or sources & self._find_balance_inputs(ref):
+        payouts = self._iter_user_payouts(flow, self._find_own_addresses(()))
+        for site, amount in (*payouts, *self._iter_stored_values()):
+            for balance, calls in self._iter_measured_calls(flow, amount):
+                if None in calls:
                     continue
-                balance = (_name_token(self._call, ref),)
                 bounds = tuple(token for call in calls for token in self._list_bounds(call, paths))
                 for call in calls:
                     if call.data.signature == TRADE_SIGNATURE:  # it moves only its two tokens
@@ -262,13 +282,25 @@ class _PathAnalysis:
                     callee = paths.get(self._register(call.app), ())
                     is_fixed = len(callee) == 1 and callee[0] not in assigned_fields
                     yield BalanceDifference(
-                        line,
+                        site,
                         balance,
                         call.data.what,
                         callee if is_fixed else (),
                         call.data.signature,
                         bounds,
                     )
+
+    def _iter_measured_calls(
+        self, flow: DataFlow, value: Field
+    ) -> Iterator[tuple[FieldPath, list[Any]]]:
+        """Yield each balance of which a value uses only a difference, and the calls within that."""
+        apps = cast(_ProbedApps, self._call.others)
+        sources = flow.find_sources(self._register(value))
+        for ref, probes in apps.probes.items():
+            pairs = zip(probes, apps.probed_calls, strict=True)
+            calls = [call for probe, call in pairs if self._register(probe) in sources]
+            if calls and not sources & self._find_balance_inputs(ref):
+                yield (_name_token(self._call, ref),), calls
 
     def _list_bounds(self, call: Any, paths: Mapping[int, FieldPath]) -> list[FieldPath]:
         tokens = [paths.get(self._register(token), ()) for token, _ in call.flows]
@@ -337,7 +369,7 @@ class _PathAnalysis:
 
     def _iter_user_payouts(
         self, flow: DataFlow, selves: Collection[int]
-    ) -> Iterator[tuple[Line, Field]]:
+    ) -> Iterator[tuple[AmountSite, Field]]:
         """Yield what the sender gets, and what any app pays to an owner whom the call names."""
         net_amounts = defaultdict[tuple[Line, object], Field](lambda: Field.constant(0))
         for line, account, sign, amount in self._call.sender_amounts:
@@ -345,14 +377,27 @@ class _PathAnalysis:
         payouts = {
             (line, account) for line, account, sign, _ in self._call.sender_amounts if sign < 0
         }
-        yield from ((key[0], amount) for key, amount in net_amounts.items() if key in payouts)
+        for (line, account), net_amount in net_amounts.items():
+            if (line, account) in payouts:
+                yield AmountSite(line), net_amount
         user_inputs = self._find_user_inputs()
         for run in self._runs.values():
             for (payee, units), line in zip(run.paid, run.payment_lines, strict=True):
                 register = self._register(payee.field)
                 if register not in selves and user_inputs & flow.find_sources(register):
                     amounts = (*units.values(), *units.others.values())
-                    yield from ((line, amount.element) for amount in amounts)
+                    yield from ((AmountSite(line), amount.element) for amount in amounts)
+
+    def _iter_stored_values(self) -> Iterator[tuple[AmountSite, Field]]:
+        """Yield what the action writes into maps, and the fields of the coins that it leaves."""
+        action_line = self._locate_action()
+        for entry in self._call.recorder.published:
+            if isinstance(entry.shape, MapShape):
+                site = AmountSite(action_line, f"a value in `{entry.shape.name}`")
+                yield from ((site, number) for number in entry.numbers)
+        for coin in self._call.live:
+            site = AmountSite(action_line, f"a field of `{type(coin).__name__}`")
+            yield from ((site, element) for element in elements_of(coin))
 
     def _find_user_inputs(self) -> set[int]:
         """Return the registers of the sender, the arguments, and the fields of coin arguments."""

@@ -121,6 +121,7 @@ PAY_ALL_LATER = f"{COLLECT}; {PAY_ALL}"
 STORED = "tx.call(self.callee.stored(n))"
 STORED_IN_BOUNDS = "tx.call(self.callee.stored(n), get={self.usd: 0})"
 PAY_GOT = "tx.pay_out(self.usd, got, allow_zero=True)"
+CREDIT = "self.credits[tx.sender] += got"
 
 
 def measure(call):
@@ -167,6 +168,8 @@ ACCEPTED = {
     "another token": ("Bank", f"{SEND}; {COLLECT}; tx.leave(self.tip, 0)"),
     "another token as an argument": ("Courier", f"tx.call(self.callee.bring(self.tip, n)); {PAY_ALL_LATER}"),
     "an interface that only stores the app": ("Payer", f"tx.call(self.callee.note(n, self), get={{self.usd: n}}); {PAY_ALL_LATER}"),
+    "a credited difference of another token": ("Bank", f"had = self.holds(self.tip); {SEND}; got = self.holds(self.tip) - had; {CREDIT}; {COLLECT}"),
+    "a credited difference that arrives at once": ("Bank", f"{measure('tx.call(self.callee.note(n, to))')}; {CREDIT}"),
     "a difference around an interface that pays the user": ("Payer", f"{measure('tx.call(self.callee.send(n, to))')}; {PAY_GOT}"),
 }  # fmt: skip
 
@@ -187,6 +190,22 @@ def test_a_payout_that_misses_a_late_payment_stops_the_deploy(case):
     with pytest.raises(InvalidInput, match=r"self\.usd.*later transaction") as caught:
         deploy(grail.simulate(), *REJECTED[case])
     assert "tx.sender" in caught.value.hint
+
+
+STORED_DIFFERENCES = {
+    "in a map": ("Bank", f"{measure(SEND)}; {CREDIT}", "`credits`"),
+    "in a field": ("Bank", f"{measure(SEND)}; self.total += got", "`Caller`"),
+    "in a coin": ("Bank", f"{measure(SEND)}; tx.open(self.Claim(owner=to, units=got))", "`Claim`"),
+    "around an interface's receiver": ("Payer", f"{measure(SEND)}; {CREDIT}", "`credits`"),
+    "around an interface's stored payee": ("Payer", f"{measure(STORED)}; {CREDIT}", "`credits`"),
+}
+
+
+@pytest.mark.parametrize("case", STORED_DIFFERENCES)
+def test_a_stored_difference_that_misses_a_late_payment_stops_the_deploy(case):
+    callee, body, place = STORED_DIFFERENCES[case]
+    with pytest.raises(InvalidInput, match=rf"{place}.*self\.usd.*later transaction"):
+        deploy(grail.simulate(), callee, f"{body}; {COLLECT}")
 
 
 @pytest.mark.parametrize("case", ACCEPTED)
@@ -320,12 +339,10 @@ def check_loss_is_named(wallet, app, loss, receiver=None):
         wallet.use(app.preview(wallet, call))
 
 
-CREDIT = "self.credits[tx.sender] += got"
 LOSSES = {
     "a paid difference": ("Bank", f"{measure(STORED)}; {PAY_GOT}; {COLLECT}", "5,000 USD too little"),
-    "a credited difference": ("Bank", f"{measure(SEND)}; {CREDIT}; {COLLECT}", "`credits`.*5,000 USD"),
-    "a credited difference behind an interface": ("Payer", f"{measure(SEND)}; {CREDIT}; {COLLECT}", "`credits`.*5,000 USD"),
-    "a difference in a total": ("Bank", f"{measure(SEND)}; self.total += got; {COLLECT}", "`total`.*5,000 USD"),
+    "a credited difference": ("Bank", f"{measure(STORED)}; {CREDIT}; {COLLECT}", "`credits`.*5,000 USD"),
+    "a difference in a total": ("Bank", f"{measure(STORED)}; self.total += got; {COLLECT}", "`total`.*5,000 USD"),
 }  # fmt: skip
 LOSSES_IN_CIRCUITS = {
     "a credited collect": ("Bank", f"{SEND}; got = {COLLECT}; {CREDIT}", "`credits`.*5,000 USD"),
