@@ -403,7 +403,7 @@ class CoinViews:
         )
 
     def has_decimals(self, numbers: Iterable[int]) -> bool:
-        """See `DecimalsTest`."""
+        """Whether the main UTXO or one of these stored numbers names a token with decimals."""
         return self._app.has_decimals or self._app.has_decimals_among(numbers)
 
     def part(self, column: Column, number: int) -> Any:

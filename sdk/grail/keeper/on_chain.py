@@ -77,7 +77,10 @@ def _read_txid(call: str) -> Txid:
 
 
 class ChainFeed:
-    """See `Feed`. A call's id names the version of the app's main UTXO after that call."""
+    """A keeper's `Feed` of an app's calls on a chain.
+
+    A call's id names the version of the app's main UTXO after that call.
+    """
 
     def __init__(self, app: AsyncDeployedApp, portal: Portal) -> None:
         self._app = app
@@ -88,7 +91,10 @@ class ChainFeed:
 
     @_run_in_event_loop
     def list_calls_after(self, call: str, height: int, confirmations: int) -> list[tuple[str, int]]:
-        """See `Feed.list_calls_after`."""
+        """Return the calls after `call`, or else above `height`, with their block heights.
+
+        The oldest comes first. Only calls in a block with enough `confirmations` are listed.
+        """
         calls = []
         for version in iter_main_versions(self._app):
             call_id = _make_call_id(version)
@@ -104,7 +110,7 @@ class ChainFeed:
 
     @_run_in_event_loop
     def find_newest_call(self) -> str:
-        """See `Feed.find_newest_call`."""
+        """Return the id of the ledger's newest confirmed call, or "" if there is none."""
         versions = iter_main_versions(self._app)
         confirmed = (
             version for version in versions if self._ledger.count_confirmations(version.txid)
@@ -112,13 +118,13 @@ class ChainFeed:
         return next(map(_make_call_id, confirmed), "")
 
     def get_confirmations(self, call: str) -> int | None:
-        """See `Feed.get_confirmations`."""
+        """Return a call's confirmations from the ledger; None if the network no longer has it."""
         txid = _read_txid(call)
         return self._ledger.count_confirmations(txid) if self._ledger.is_live(txid) else None
 
     @_run_in_event_loop
     def load_action(self, call: str) -> AppEvent | None:
-        """See `Feed.load_action`."""
+        """Return what a call did; None if it is unknown, or another app only read this one."""
         tx = self._ledger.get_seen_tx(_read_txid(call))
         versions = [] if tx is None else list_main_versions(self._ledger, tx, self._app.contract)
         matches = (version for version in versions if _make_call_id(version) == call)
@@ -126,7 +132,7 @@ class ChainFeed:
 
 
 class OnChain:
-    """See `Backend`."""
+    """A keeper's `Backend` for a wallet on a chain."""
 
     others_can_mine = True
     fatal_errors: tuple[type[Exception], ...] = ()
@@ -147,7 +153,7 @@ class OnChain:
 
     @property
     def height(self) -> int:
-        """See `Backend.height`."""
+        """The height of the ledger's newest block."""
         return self._session.ledger.height
 
     def add_account(self, account: Account) -> None:
@@ -155,11 +161,11 @@ class OnChain:
         self._accounts[account.script] = account
 
     def refresh(self) -> None:
-        """See `Backend.refresh`."""
+        """Read new blocks into the session's ledger."""
         self.portal.call(self._session.refresh)
 
     def poll_tip(self) -> object:
-        """See `Backend.poll_tip`."""
+        """Ask the node for the id of its newest block. Returns None if it does not answer."""
         try:
             return self.portal.call(self._session.node.getbestblockhash)
         except Unavailable:
@@ -167,7 +173,11 @@ class OnChain:
 
     @contextmanager
     def lock(self) -> Iterator[None]:
-        """See `Backend.lock`. The system releases the lock of a process that is killed."""
+        """Exclude other programs' keepers from the wallet with a file lock, if it is on disk.
+
+        Raises `InvalidInput` if another keeper holds the lock. The system releases the lock of a
+        process that is killed.
+        """
         if not isinstance(self._session.store, DiskStore):
             yield
             return
@@ -186,7 +196,7 @@ class OnChain:
             yield
 
     def open_feed(self, app: object, event: str) -> ChainFeed:
-        """See `Backend.open_feed`."""
+        """Return the feed of a deployed app's calls. Raises `InvalidInput` if it lacks `event`."""
         if not isinstance(app, DeployedApp):
             raise InvalidInput(
                 f"got {format_input(app, 60)}, expected an app of this network",
@@ -202,7 +212,11 @@ class OnChain:
     def track_transactions(
         self, on_sent: LineCallback, on_key: LineCallback | None = None
     ) -> Iterator[None]:
-        """See `Backend.track_transactions`."""
+        """Record the keeper's transactions in the `with` block as pending in its progress file.
+
+        `on_sent` gets a line after each broadcast. `on_key` gets each idempotency key before the
+        outbox stores its transaction.
+        """
 
         def before_store(job: Outgoing) -> None:
             if not self._accounts.keys().isdisjoint(job.accounts):
@@ -222,7 +236,7 @@ class OnChain:
             KEEPER_OBSERVER.reset(token)
 
     def list_pending(self) -> list[str]:
-        """See `Backend.list_pending`."""
+        """Return the txids of the keeper's pending transactions, and forget the finished ones."""
         state = self.progress.state
         if state.pending:
             stored = self._read_pending_txids()
@@ -236,7 +250,7 @@ class OnChain:
         return {*map(str, self._session.outbox.pending)}
 
     def finish_pending(self, txid: str) -> None:
-        """See `Backend.finish_pending`."""
+        """Send a pending transaction, or cancel it if it cannot be sent any more."""
         self.portal.call(
             self._finish_or_cancel, Txid.from_hex(txid), self.progress.state.pending[txid]
         )
@@ -279,7 +293,7 @@ class OnChain:
 
     @_run_in_event_loop
     def payment(self, key: str, confirmations: int) -> PaymentState:
-        """See `Backend.payment`."""
+        """Return the outbox's state of the payment with a key from `track_transactions`."""
         script, _, once = key.partition(" ")
         outbox = self._session.outbox
         job = outbox.get_by_key(bytes.fromhex(script), make_keyed_intent(once, b""))

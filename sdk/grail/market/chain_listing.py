@@ -64,7 +64,10 @@ class ChainListing(Listing):
         return max(self._session.configuration.max_unconfirmed // 2, 1)
 
     def start_block(self, price: float) -> None:
-        """See `Listing`. A standing price may have changed the quotes too."""
+        """Reload the exchange, and reset the limit on calls for a new block.
+
+        A standing price may have changed the quotes, even without a trade.
+        """
         self.venue.reload()
         self._calls_left = self._max_calls
         open_psbts = self._session.open_psbts
@@ -76,11 +79,15 @@ class ChainListing(Listing):
         super().start_block(price)
 
     def refresh(self) -> None:
-        """See `Listing`."""
+        """Read the exchange again from the ledger if it has changed."""
         self.venue.reload(if_changed=True)
 
     def has_space(self) -> bool:
-        """See `Listing`. An agent's trade would also void a PSBT that somebody is signing."""
+        """Whether this block can take one more trade within the limit on calls.
+
+        A trade would void a PSBT that somebody is signing, so the agents wait for that too, for up
+        to `HOLD_SECONDS`.
+        """
         self.venue.reload_outpoint()
         open_psbts = self._session.open_psbts
         if not self._has_waited_enough and open_psbts.is_waiting_for(self.venue.outpoint):
@@ -92,15 +99,18 @@ class ChainListing(Listing):
     # ---- funds
 
     def estimate_miners_fee(self, fill: Fill | None) -> int:  # noqa: ARG002
-        """See `Listing`. All trades are assumed to have the size of the last one."""
+        """Return a trade's fee in sats, at the current fee rate.
+
+        All trades are assumed to have the size of the last one.
+        """
         return self._vbytes * self._fee_rate
 
     def get_funding_wallet(self, role: Role) -> str:  # noqa: ARG002
-        """See `Listing`."""
+        """Return the name of the keeper's wallet, which funds the agents of every role."""
         return self.keeper_name
 
     def count_funds(self, role: Role, side: int) -> float:  # noqa: ARG002
-        """See `Listing`."""
+        """Return the usable units of one side's token in the wallet that all agents share."""
         return read_funds(self.wallet, only_usable=True).tokens.get(self.quotes.pair[side], 0)
 
     def compute_target_funds(self, price: float, start_value: float) -> Funds:
@@ -115,7 +125,10 @@ class ChainListing(Listing):
     # ---- trading
 
     def send(self, role: Role, side: int, fill: Fill) -> str:
-        """See `Listing`. Raises the errors of an outage, after which the keeper waits."""
+        """Send a trade as a swap on the chain, and return why it failed, or "".
+
+        Raises the errors of an outage, after which the keeper waits.
+        """
         quotes = self.quotes
         if not fill.taken:
             return "rejected: it buys nothing"

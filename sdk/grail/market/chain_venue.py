@@ -68,10 +68,13 @@ class ChainVenue:
         return replace(market, run=lambda side, units: self._portal.call(run, side, units))
 
     def read_fixed_fee(self) -> None:
-        """See `QuoteSource`. Other people's trades would soon outdate a fitted curve."""
+        """Return None, so that the agents do not fit a curve to the exchange.
+
+        Other people's trades would soon outdate a fitted curve.
+        """
 
     def get_rejection_reason(self, side: int, units: int) -> str:
-        """See `QuoteSource`."""
+        """Return the app's reason to reject a sale of these units, or "" if it has none."""
         try:
             self.market.sell(side, units)
         except InvalidInput as error:
@@ -79,7 +82,7 @@ class ChainVenue:
         return ""
 
     def find_idle_call(self, side: int, units: int) -> None:
-        """See `QuoteSource`. A swap must buy something, so none can cross a gap."""
+        """Return None: a swap must buy something, so no call only moves the price across a gap."""
 
     def measure_rate_past_gap(self, side: int, units: int) -> None:
-        """See `find_idle_call`."""
+        """Return None: on a chain, no call only moves the price across a gap."""

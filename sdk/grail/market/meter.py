@@ -61,7 +61,10 @@ class Meter:
     def charge(
         self, world: World, step: Row, balances: NewBalances, plans: Sequence[Plan]
     ) -> tuple[NewBalances, list[Effect]]:
-        """See `TransactionMeter`. Raises `ChainFull` and `InsufficientFunds`."""
+        """Return a transaction's balances after the miners' fee, and the effects that record it.
+
+        Raises `ChainFull` and `InsufficientFunds`.
+        """
         calls = [call for plan in plans for call in (plan, *plan.called)]
         effects = list[Effect]()
         payer: int | None
@@ -96,7 +99,10 @@ class Meter:
         plans: Sequence[Plan],
         stage_count: int,
     ) -> list[Effect]:
-        """See `TransactionMeter`. Each stage counts as a transaction, with its part of the fee."""
+        """Return the effects that record one stage of a transaction, which `charge` left out.
+
+        Each stage counts as a transaction, with its part of the fee.
+        """
         calls = [call for plan in plans for call in (plan, *plan.called)]
         fee = (self.last_fee + plans[0].stage) // stage_count  # these parts sum to the fee
         stage = MeteredTransaction(step, balances, plans, calls, plans[0].sender, fee)

@@ -98,7 +98,10 @@ class SimulatedOracleFeed(OracleFeed):
         self._targets = dict[tuple[int, bool], tuple[Deployed, set[Pair]]]()
 
     def connect(self, apps: Iterable[Any], price: float) -> None:
-        """See `OracleFeed`."""
+        """Set the price in the simulated apps that take this pair, and cache their matching pairs.
+
+        Raises `InvalidInput` if no app takes the pair's price, in either direction.
+        """
         super().connect(apps, price)
         self._targets = {}
         for app, is_inverse in self._subscribers:

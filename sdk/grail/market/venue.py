@@ -136,7 +136,7 @@ class Venue:
         return self.read_state()._replace(main_utxo=tx.main_utxo_after, maps=maps)
 
     def read_fixed_fee(self) -> float | None:
-        """See `QuoteSource`."""
+        """Return the stated fee as a share; None if it is absent, a method, or cannot be read."""
         if self.stated_fee is None or self.stated_fee.is_method:
             return None
         try:
@@ -193,12 +193,16 @@ class Venue:
         return self._prices.describe_problem()
 
     def find_idle_call(self, side: int, units: int) -> Fill | None:
-        """See `QuoteSource`."""
+        """Return the call for an offer if it only moves the price across a gap, else None."""
         fill = self.market.try_sell(side, units) or self._quote_idle_call(side, units)
         return fill if fill and fill.taken < COARSE_UNITS and 2 * fill.paid <= units else None
 
     def measure_rate_past_gap(self, side: int, units: int) -> MarginalRate | None:
-        """See `QuoteSource`. The rate is 0 if the app accepts the call and does nothing at all."""
+        """Return the rate after the idle calls that cross a gap, or None if they lead to no rate.
+
+        The calls run on a copy of the venue. The rate is 0 if the app accepts the call and does
+        nothing at all.
+        """
         venue = self
         for count in range(MAX_IDLE_CALLS):
             if (call := venue.find_idle_call(side, units)) is None:

@@ -122,11 +122,18 @@ class DiskStore:
         return cls(folder)
 
     def read(self, name: str, *, secret: bool = False) -> bytes | None:
-        """See `Store.read`."""
+        """Return the bytes of a file on disk, or None if it does not exist.
+
+        With `secret`, the file is refused if this machine's other users can read it.
+        """
         return read_private(self._folder / name, secret=secret)
 
     def write(self, name: str, data: bytes, *, lasting: bool = False) -> None:
-        """See `Store.write`. Like `MemoryStore`, it creates a new folder in the file's name."""
+        """Write a private file atomically. With `lasting`, it also survives a loss of power.
+
+        Like `MemoryStore`, this creates a new folder in the file's name. Raises `Unavailable` if
+        the file cannot be written.
+        """
         folder, slash, _ = name.partition("/")
         if slash and folder not in FOLDERS:
             with contextlib.suppress(OSError):  # it exists, or the write names the cause
@@ -134,11 +141,11 @@ class DiskStore:
         write_private(self._folder / name, data, lasting=lasting)
 
     def create(self, name: str, data: bytes) -> None:
-        """See `Store.create`."""
+        """Write a new private file that survives a loss of power. Raises `FileExistsError`."""
         create_private(self._folder / name, data)
 
     def remove(self, name: str) -> None:
-        """See `Store.remove`."""
+        """Delete a file from the disk if it exists."""
         path = self._folder / name
         try:
             system.retry_while_busy(lambda: path.unlink(missing_ok=True))
@@ -146,7 +153,10 @@ class DiskStore:
             raise make_unwritable_error(path, exc) from exc
 
     def list_names(self, folder: str) -> list[str]:
-        """See `Store.list_names`. Temporary files and the lock file of Windows are left out."""
+        """Return the sorted names of the files in a folder on disk.
+
+        Temporary files and the lock file of Windows are left out.
+        """
         path = self._folder / folder
         try:
             names = (file.name for file in path.iterdir())
@@ -156,7 +166,7 @@ class DiskStore:
 
     @contextlib.contextmanager
     def hold_lock(self) -> Iterator[None]:
-        """See `Store.hold_lock`."""
+        """Hold a file lock that excludes other programs from the store. It is not reentrant."""
         # The lock is on a subfolder, because the process that runs a devnet holds a lock on the
         # network's folder all the time.
         folder = self._folder / WALLETS
@@ -172,7 +182,7 @@ class DiskStore:
             os.close(handle)
 
     def format_path(self, name: str) -> str:
-        """See `Store.format_path`."""
+        """Return a file's path on disk, for error messages."""
         return str(self._folder / name)
 
 
@@ -204,32 +214,35 @@ class MemoryStore:
             self._folders = folders
 
     def read(self, name: str, *, secret: bool = False) -> bytes | None:  # noqa: ARG002
-        """See `Store.read`. Other users cannot read these files."""
+        """Return the bytes of a file in memory, or None if it does not exist.
+
+        `secret` is ignored, because other users cannot read these files.
+        """
         with self._lock:
             files, file = self._locate_file(name)
             return files.get(file)
 
     def write(self, name: str, data: bytes, *, lasting: bool = False) -> None:  # noqa: ARG002
-        """See `Store.write`. All files are lost when the process ends."""
+        """Store a file in memory. Even with `lasting`, it is lost when the process ends."""
         with self._lock:
             files, file = self._locate_file(name)
             files[file] = data
 
     def create(self, name: str, data: bytes) -> None:
-        """See `Store.create`."""
+        """Store a new file in memory. Raises `FileExistsError`."""
         with self._lock:
             if self.read(name) is not None:
                 raise FileExistsError(name)
             self.write(name, data)
 
     def remove(self, name: str) -> None:
-        """See `Store.remove`."""
+        """Delete a file from memory if it exists."""
         with self._lock:
             files, file = self._locate_file(name)
             files.pop(file, None)
 
     def list_names(self, folder: str) -> list[str]:
-        """See `Store.list_names`."""
+        """Return the sorted names of the files in a folder in memory."""
         with self._lock:
             return sorted(self._folders.get(folder, ()))
 
@@ -238,9 +251,9 @@ class MemoryStore:
         return self._folders.setdefault(folder, {}), file
 
     def hold_lock(self) -> AbstractContextManager[object]:
-        """See `Store.hold_lock`. The lock is for the threads of this process."""
+        """Return the store's lock, which excludes the other threads of this process."""
         return self._lock
 
     def format_path(self, name: str) -> str:
-        """See `Store.format_path`."""
+        """Return a file's name with "(in memory)", for error messages."""
         return f"{name} (in memory)"

@@ -12,7 +12,10 @@ from grail.verification.values import SymbolicId
 
 
 def reveal(value: object) -> object:
-    """See `grail.reveal`. In a method, Python's own bools and integers become those of the app."""
+    """Model `grail.reveal`, which returns its value.
+
+    In a method, Python's own bools and integers become those of the app.
+    """
     if current().in_invariant or isinstance(value, SymbolicId | Enum | Digest | str | bytes):
         return value
     if isinstance(value, numbers.Cond | bool):

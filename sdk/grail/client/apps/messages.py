@@ -85,7 +85,10 @@ def sign_message(
     message: Any,
     fields: Mapping[str, object],
 ) -> text.SignedMessage:
-    """See `AsyncWallet.sign`. `app` ends with the app and the network as field elements."""
+    """Sign a message off the chain, for an action that takes it as `Signed[..]`.
+
+    `app` ends with the app and the network as field elements. See `AsyncWallet.sign`.
+    """
     description, reader, scope = app
     if isinstance(message, tuple) and hasattr(message, "_asdict") and not fields:
         fields = message._asdict()

@@ -248,7 +248,10 @@ class AmountTokens:
         call_leaves: Sequence[Leaf],
         new_decimals: int = 0,
     ) -> None:
-        """See `reject_bare_amounts`. `paths` has the key of each column in the declarations."""
+        """Raise `InvalidInput` for a bare number in entries, if its token has decimals.
+
+        `paths` has the key of each column in the declarations.
+        """
         columns = parsed.shape.columns
         declarations = self.get_declarations()
 

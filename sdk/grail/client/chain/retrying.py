@@ -134,7 +134,11 @@ async def give_up_calls(wallet: Payer, fee_rate: int | None) -> Receipts:
 async def find_earlier_receipts(
     wallet: Payer, what: str, spending: OutPoint | None, once: str | None
 ) -> Receipts:
-    """See `AsyncWallet.earlier`. The rest of a partly paid call stays pending."""
+    """Return the receipt of a call that was interrupted after it published its transaction.
+
+    The result is empty if there was no such call. See `AsyncWallet.earlier`. The rest of a partly
+    paid call stays pending.
+    """
     session, script = wallet.session, wallet.account.script
     hints.register_in_flight(session.outbox.find_pending(script))
     await session.refresh()

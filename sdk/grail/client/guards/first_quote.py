@@ -32,7 +32,10 @@ class FirstQuoteLimit:
     compare: Callable[[Quoted, Quoted], None]
 
     def encode(self) -> bytes:
-        """See `QuoteLimit`. It is JSON, since our CBOR has no large negative numbers."""
+        """Encode the current quote, for a repeat of the call in any process.
+
+        The format is JSON, since our CBOR has no large negative numbers.
+        """
         quote = self.current
         fields = {
             "height": quote.height,
@@ -44,7 +47,10 @@ class FirstQuoteLimit:
         return json.dumps(fields).encode()
 
     def check(self, first: bytes) -> None:
-        """See `QuoteLimit`. Raises `DecodeError` for a damaged quote."""
+        """Raise `LimitMissed` if the current quote is worse than `first`, beyond the slippage.
+
+        Raises `DecodeError` for a damaged quote.
+        """
         written = {n: replace(w, place=_name_place(w)) for n, w in self.current.written.items()}
         self.compare(_decode_quote(first), replace(self.current, written=written))
 

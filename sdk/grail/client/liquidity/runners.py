@@ -60,7 +60,7 @@ class ClassRunner:
     coins: Mapping[tuple[int, int], Coin]
 
     def run(self, method: Method, inputs: Mapping[str, int]) -> tuple[Flows, Callable[[], Runner]]:
-        """See `Runner`."""
+        """Run an action of the class, and return its flows and a function for the next runner."""
         arguments = [self._read_argument(*parameter, inputs) for parameter in method.types.items()]
         try:
             tx = self.state.run(self.plain, method.name, arguments)

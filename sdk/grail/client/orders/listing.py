@@ -43,17 +43,17 @@ class DeskOrders:
             yield from self._add_details(reader, reader.iter_all(owner))
 
     def list_open(self, owner: Any) -> OrderList:
-        """See `OrderDesk.orders`."""
+        """Return the open orders of a wallet, or with None of all, the oldest first."""
         return OrderList("open orders", self.iter_open(owner))
 
     def list_history(self, owner: Any, limit: int | None) -> OrderList:
-        """See `OrderDesk.history`."""
+        """Return the open and finished orders, the oldest first: all, or the `limit` newest."""
         if limit is not None and (limit := read_integer(limit, "orders")) < 0:
             raise InvalidInput(f"limit: got {limit:,}, expected 0 or more")
         return OrderList("orders", reversed([*islice(self.iter_all(owner), limit)]))
 
     def read_status(self, order: Any) -> OrderStatus:
-        """See `OrderDesk.status`."""
+        """Return an order's status, which is "undone" or "unknown" if the network lacks it."""
         reader, placed = self._find(order)
         if placed is None:
             return OrderStatus("undone" if reader.is_undone(order) else "unknown")

@@ -101,7 +101,10 @@ class DeskReader(ABC):
         return order
 
     def write_order(self, token: Token, size: int | str, options: OrderOptions) -> OrderTerms:
-        """See `OrderDesk.sell`."""
+        """Return the terms of an order that sells `token`, without sending anything.
+
+        Raises `InvalidInput`. See `OrderDesk.sell` for the options.
+        """
         market = self.build_market()
         sold = self.labels.resolve_token(token)
         if sold not in self.pair:

@@ -35,14 +35,14 @@ class WorstCaseApps(NamedTuple):
     replies: Sequence[ScriptedReply] = ()
 
     def find(self, token: int, /) -> CalleeStub | None:
-        """See `AppResolver`."""
+        """Return a stub with this token's worst-case or scripted replies, or None."""
         if self.replies and token:
             return partial(_read_scripted_reply, self.replies)
         results = dict(zip(self.tokens, _RESULTS, strict=False))
         return partial(_make_reply, results[token]) if token in results else None
 
     def child(self, app: Any, /) -> ResolvedApp:
-        """See `AppResolver`. Nobody uses the child later."""
+        """Return a new child app with a fixed id and empty maps. Nobody uses the child later."""
         context = CallContext(_CHILD, _CHILDS_ADDRESS, {}, {})
         return ResolvedApp(app, None, [{} for _ in app.maps], (0, 0), context, new=True)
 

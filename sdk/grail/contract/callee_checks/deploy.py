@@ -23,13 +23,13 @@ class CallerFacts:
 
     @cached_property
     def late_flows(self) -> LateFlows:
-        """See `find_late_flows`."""
+        """The class's late payments and their uses; empty if the class cannot be traced."""
         traced = trace_quietly(self.app, add_probes)
         return LateFlows() if traced is None else find_late_flows(traced)
 
     @cached_property
     def third_reads(self) -> tuple[tuple[str, str], ...]:
-        """See `third_apps.list_third_reads`."""
+        """Each app field whose view an action reads, with the field that this view reads."""
         traced = trace_quietly(self.app)
         return () if traced is None else third_apps.list_third_reads(traced)
 

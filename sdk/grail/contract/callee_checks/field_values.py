@@ -56,6 +56,6 @@ class FieldValues(NamedTuple):
         return self.find_callee(token) if isinstance(token, int) else None
 
     def describe_if_paying(self, path: FieldPath) -> Description | None:
-        """See `DeployedCallee.describe`, for the app in a field."""
+        """Return the description of a field's app, if its interfaces may pay `to=` an owner."""
         callee = self.find_app(path)
         return callee.describe() if callee else None

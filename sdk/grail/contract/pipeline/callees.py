@@ -80,7 +80,7 @@ class CalleeSketches:
         self._sketches: dict[type[MainUtxo], CompiledClass] = {}
 
     def link(self, layout: Layout) -> Mapping[str, CompiledClass]:
-        """See `Linker`."""
+        """Prepare a layout for a trace, and return the class of each app field."""
         return link_callees(layout, self._load)
 
     def _load(self, app: type[MainUtxo]) -> CompiledClass:

@@ -89,11 +89,14 @@ class PlaySession(VisitorSession):
         self._unpublished = set[Wait]()  # of the calls whose transactions the node has refused
 
     def purse(self, script: bytes, **options: Any) -> Purse:
-        """See `Session.purse`. Previews and quotes count the coins that a call will wait for."""
+        """Return the coins with which a script's owner can pay, with unconfirmed ones added.
+
+        Previews and quotes count the coins that a call will wait for.
+        """
         return _add_unconfirmed(super().purse(script, **options))
 
     async def publish(self, tx: Tx) -> None:
-        """See `Session.publish`. A scheduled call waits here until the node has room.
+        """Send a transaction. A scheduled call waits here until the node has room.
 
         It keeps its coins locked, or the wallet's other calls would take it for interrupted. It
         keeps its turn too: operators who have signed it refuse every other call of its app.

@@ -29,7 +29,7 @@ class _VisitorLabels(Labels):
 
     @property
     def decimals(self) -> Mapping[App, int]:
-        """See `Labels`."""
+        """The decimals of tokens, from the author's labels."""
         return self._author.decimals
 
     @decimals.setter
@@ -59,16 +59,19 @@ class VisitorSession(Session):
         self.fetch_teacher_apps = self._collect_prices
 
     def resolve_payee(self, payee: Payee) -> bytes:
-        """See `Session.resolve_payee`. It accepts "you", the views' name for the visitor."""
+        """Return the script of a payee, which may be "you", the views' name for the visitor."""
         is_own = isinstance(payee, str) and payee.strip().lower() == "you"
         return super().resolve_payee(WALLET_NAME if is_own else payee)
 
     def open_transport(self, keys: Sequence[XOnlyKey]) -> HostTransport:
-        """See `Session.open_transport`. All visitors use the same connections."""
+        """Return the author's transport to the operators with these keys.
+
+        All visitors use the same connections.
+        """
         return self._author.open_transport(keys)
 
     async def find_operators(self, *, if_due: bool = False) -> bool:
-        """See `Session.find_operators`."""
+        """Let the author's session find the operators' hosts; return whether they changed."""
         has_changed = await self._author.find_operators(if_due=if_due)
         self.file = self._author.file
         return has_changed

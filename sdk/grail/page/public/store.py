@@ -75,34 +75,34 @@ class VisitorStore:
             self._in_memory.pop(self._folder, None)
 
     def read(self, name: str, *, secret: bool = False) -> bytes | None:
-        """See `Store.read`."""
+        """Return a file's bytes, or None. The author's shared app files and names come first."""
         is_app_file = name.startswith(f"{APPS}/") and name.endswith(_SHARED_SUFFIXES)
         if (is_app_file or name == names.FILE) and (shared := self._author.read(name)) is not None:
             return shared
         return self._choose_store(name).read(name, secret=secret)
 
     def write(self, name: str, data: bytes, *, lasting: bool = False) -> None:
-        """See `Store.write`."""
+        """Write a file to the cache store if its folder is cached, else to the visitor's own."""
         self._choose_store(name).write(name, data, lasting=lasting)
 
     def create(self, name: str, data: bytes) -> None:
-        """See `Store.create`."""
+        """Write a new file to the cache store or the visitor's own. Raises `FileExistsError`."""
         self._choose_store(name).create(name, data)
 
     def remove(self, name: str) -> None:
-        """See `Store.remove`."""
+        """Delete a file, if it exists, from the cache store or the visitor's own."""
         self._choose_store(name).remove(name)
 
     def list_names(self, folder: str) -> list[str]:
-        """See `Store.list_names`. The author's files are never listed."""
+        """Return the sorted names of the files in a folder. The author's files are never listed."""
         return self._choose_store(folder).list_names(folder)
 
     def hold_lock(self) -> AbstractContextManager[object]:
-        """See `Store.hold_lock`."""
+        """Return the lock of the visitor's own store."""
         return self._own.hold_lock()
 
     def format_path(self, name: str) -> str:
-        """See `Store.format_path`. Visitors do not learn the server's paths."""
+        """Return a file's name for error messages. Visitors do not learn the server's paths."""
         return f"{name} (on the server)"
 
     def _choose_store(self, name: str) -> Store:

@@ -38,7 +38,10 @@ INVERTED_PRICE = "inverted price"
 def deploy_desk(
     sim: Running, wallet: Any, exchange: Any, exchange_class: Any, **options: Any
 ) -> Any:
-    """See `OrderDesk.deploy`. Returns the desk's app."""
+    """Deploy an order desk for an exchange in a simulation, and return the desk's app.
+
+    See `OrderDesk.deploy`.
+    """
     contract = sim.world.labels.resolve_contract(exchange)
     state = markets.get_exchange_state(sim.world, contract)
     market = markets.build_market(sim.world, state, script_fe(TRIAL_SENDER))
@@ -103,7 +106,7 @@ def _iter_chosen_forked_apps(world: World, exchange: Contract) -> Iterator[AppSt
 
 
 class SimulatedDeskReader(DeskReader):
-    """See `DeskReader`."""
+    """The `DeskReader` of a simulation, which reads a desk's orders from its world."""
 
     def __init__(self, sim: Running, which: Any) -> None:
         state = _find_desk(sim, which)
@@ -117,12 +120,12 @@ class SimulatedDeskReader(DeskReader):
 
     @property
     def labels(self) -> Labels:
-        """See `DeskReader`."""
+        """The simulation's names of tokens."""
         return self._sim.world.labels
 
     @property
     def height(self) -> int:
-        """See `DeskReader`."""
+        """The height of the simulation's newest block."""
         return self._sim.world.height
 
     @property
@@ -139,25 +142,31 @@ class SimulatedDeskReader(DeskReader):
         return DeskOrders(self, earlier)
 
     def build_market(self, *, confirmed: bool = False) -> Quotes:  # noqa: ARG002
-        """See `DeskReader`. All calls of a simulation are its user's own."""
+        """Return the simulated exchange's quotes for the desk.
+
+        `confirmed` is ignored, because all calls of a simulation are its user's own.
+        """
         world = self._sim.world
         exchange = markets.get_exchange_state(world, self.exchange.contract)
         return markets.build_market(world, exchange, self._deployed.owner)
 
     def is_open(self, outpoint: OutPoint) -> bool:
-        """See `DeskReader`."""
+        """Whether the simulated desk still has this order open."""
         return outpoint in self._state.orders
 
     def iter_open(self, owner: Any) -> Iterator[PlacedOrder]:
-        """See `DeskReader`."""
+        """Yield the simulated desk's open orders of a wallet, or with None of all, oldest first."""
         return self._view_escrows(self._state.orders.items(), owner)
 
     def iter_all(self, owner: Any) -> Iterator[PlacedOrder]:
-        """See `DeskReader`."""
+        """Yield the open and finished orders of a wallet, or with None of all, the newest first."""
         return self._add_outcomes(self._view_escrows(self._iter_escrows(), owner))
 
     def find(self, order: Any) -> PlacedOrder | None:
-        """See `DeskReader`."""
+        """Return an order, or None if the simulation lacks it.
+
+        Raises `InvalidInput` for another desk's order, an unknown id, or a value that is no order.
+        """
         handle = getattr(order, "handle", None) or getattr(order, "_escrow", order)
         outpoint = OutPoint.from_text(handle) if isinstance(handle, str) else handle
         if not isinstance(outpoint, OutPoint):

@@ -88,7 +88,10 @@ class OutsideOwner:
 def import_wallet(
     simulation: Any, name: str, descriptor: str | bytes, signer: Signer | None, *, shared: bool
 ) -> SimulatedWallet:
-    """See `Connection.import_wallet`. The wallet gets no sats, and no block passes."""
+    """Make a watch-only wallet in a simulation, from a descriptor or a public key.
+
+    The wallet gets no sats, and no block passes. See `Connection.import_wallet`.
+    """
     check_signer(signer)
     account = WatchOnlyAccount.from_descriptor(name, descriptor, REGTEST, shared=shared)
     owners: dict[str, OutsideOwner] = simulation.outside_owners
@@ -147,13 +150,13 @@ class WatchOnlyWallet(SimulatedWallet):
 
     @property
     def prepare(self) -> Preparer:
-        """See `Wallet.prepare`."""
+        """The wallet's calls, which return a PSBT for `submit` and send nothing."""
         wallet = WatchOnlyWallet(self.simulation, self.name, self.address, self.script)
         wallet._ignores_signer = True
         return Preparer(lambda: wallet)
 
     def submit(self, psbt: str | bytes) -> Receipt:
-        """See `Wallet.submit`."""
+        """Run the call of a signed PSBT in the simulation. A repeat returns the first receipt."""
         signed = owner_psbt.read_signed_psbt(psbt)
         owner, txid = self._owner, signed.tx.txid
         if txid in owner.sent and owner.sent[txid][0] <= self._world.count:  # else it was undone
@@ -164,7 +167,10 @@ class WatchOnlyWallet(SimulatedWallet):
             return owner.sent[txid][1]
 
     def together(self, **options: Any) -> Any:
-        """See `Wallet.together`."""
+        """Begin an atomic transaction of several calls, which needs the owner's signature.
+
+        See `Wallet.together`.
+        """
         block = self._with_key.together(**options)
         send = type(block).send
         block.send = partial(

@@ -83,7 +83,7 @@ def _read_stored_state(world: World, app: Deployed) -> tuple[Sequence[int], int]
 
 
 def _list_amount_tokens(world: World, app: Deployed, numbers: Iterable[int]) -> list[App]:
-    """See `AppReader.list_amount_tokens`."""
+    """Return the tokens that an amount may name: zkBTC, these, and the app's and its peers'."""
     tokens = world.directory.tokens
     candidates = {world.labels.zkbtc.fe, *numbers}
     states = [world.apps[app.key]] if app.key in world.apps else []

@@ -84,12 +84,12 @@ class SimulatedPrices:
         self._app = app
 
     def list_changes(self) -> Sequence[PriceChange]:
-        """See `FeedBackend`."""
+        """Return the app's price changes in the simulation, the oldest first."""
         log = self._world.prices.get(self._app.key)
         return () if log is None else _LoggedChanges(log)
 
     def read_standing(self) -> Sequence[StandingPrice]:
-        """See `FeedBackend`."""
+        """Return the prices that were set last in the simulation."""
         changes = self.list_changes()
         return changes[-1].prices if changes else ()
 
@@ -101,7 +101,7 @@ class SimulatedPrices:
         world.prices = {**world.prices, self._app.key: log}
 
     def derive_signer(self, wallet: str, app: Description) -> Signer:
-        """See `FeedBackend`."""
+        """Return a simulated wallet's oracle signer for an app."""
         return derive_signer(self._world.directory.oracle_cache, self._derive_secret(wallet), app)
 
     def _derive_secret(self, wallet: str) -> bytes:
@@ -116,7 +116,7 @@ class SimulatedPrices:
         )
 
     def sign(self, price: StandingPrice, *, names_token: bool) -> Mapping[str, int]:
-        """See `FeedBackend`."""
+        """Return a price with a signature for the simulation's newest block."""
         secret = self._derive_secret(price.wallet)
         height = self._world.height
         cache = self._world.directory.oracle_cache

@@ -55,7 +55,7 @@ def _iter_late_payments(plan: Plan) -> Iterator[tuple[int, int, int]]:
 
 @dataclass(frozen=True)
 class _SimulatedTrials:
-    """See `ArrivalTrials`."""
+    """The `ArrivalTrials` of a simulation, which run a call again as if a payment had arrived."""
 
     plan: Plan
     users: Collection[int]

@@ -127,11 +127,17 @@ class SimulatedStep(Step):
             vars(self.after).pop(app_map.name, None)
 
     def opened[AGuarded: Guarded](self, kind: type[AGuarded]) -> list[AGuarded]:
-        """See `Step.opened`. This reads only the call's own coins."""
+        """Return the coins of one class that this step opened.
+
+        This reads only the call's own coins.
+        """
         return self._view_coins(self._after, kind, self._result.left, self._result.taken)
 
     def closed[AGuarded: Guarded](self, kind: type[AGuarded]) -> list[AGuarded]:
-        """See `Step.closed`. Only the order of several coins needs a search of all."""
+        """Return the coins of one class that this step closed, as they were before the step.
+
+        Only the order of several coins needs a search of all.
+        """
         views = self._view_coins(self._before, kind, self._result.taken, self._result.left)
         return views if len(views) < 2 else super().closed(kind)
 
@@ -151,7 +157,7 @@ class SimulatedStep(Step):
         ]
 
     def has_got(self, who: Owner) -> tuple[int, ...]:
-        """See `Step.has_got`."""
+        """Return the sum of an owner's `flows()` over all steps, and record it in `totals_read`."""
         totals = super().has_got(who)
         self.totals_read[cast(int, who)] = totals[0]
         return totals

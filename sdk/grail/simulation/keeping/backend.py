@@ -19,7 +19,10 @@ from grail.simulation.reading.history import LoggedRows, count_actions_up_to
 
 
 class SimulatedFeed:
-    """See `Feed`. A call's id is the number of its row in the app's log."""
+    """A keeper's `Feed` of an app's calls in a simulation.
+
+    A call's id is the number of its row in the app's log.
+    """
 
     def __init__(self, simulation: Running, app: Deployed) -> None:
         self._simulation = simulation
@@ -32,28 +35,34 @@ class SimulatedFeed:
         return self._simulation.world.get_app_state(self._app)
 
     def list_calls_after(self, call: str, height: int, confirmations: int) -> list[tuple[str, int]]:
-        """See `Feed.list_calls_after`."""
+        """Return the logged calls after `call`, or else above `height`, with their block heights.
+
+        The oldest comes first. Only calls with enough `confirmations` are listed.
+        """
         log = self._state.log
         first = int(call) + 1 if call else count_actions_up_to(log, height)
         end = count_actions_up_to(log, self._simulation.world.height + 1 - confirmations)
         return [(str(index), log[index][HEIGHT] + 1) for index in range(first, end)]
 
     def find_newest_call(self) -> str:
-        """See `Feed.find_newest_call`."""
+        """Return the id of the newest logged call that is in a block, or "" if there is none."""
         count = count_actions_up_to(self._state.log, self._simulation.world.height)
         return str(count - 1) if count else ""
 
     def get_confirmations(self, call: str) -> int | None:
-        """See `Feed.get_confirmations`."""
+        """Return a call's confirmations in the simulation, which are never None."""
         return self._simulation.world.height - int(self._state.log[int(call)][HEIGHT])
 
     def load_action(self, call: str) -> AppEvent:
-        """See `Feed.load_action`."""
+        """Return what a call did, from the app's log."""
         return LoggedRows(self._simulation.world, self._state)[int(call)]
 
 
 class InSimulation:
-    """See `Backend`. A simulated call is never unfinished or displaced."""
+    """A keeper's `Backend` for a wallet in a simulation.
+
+    A simulated call is never unfinished or displaced.
+    """
 
     others_can_mine = False
     # If the keeper only logged it, a test that breaks an invariant would pass.
@@ -76,7 +85,7 @@ class InSimulation:
 
     @property
     def height(self) -> int:
-        """See `Backend.height`."""
+        """The height of the simulation's newest block."""
         return int(self._simulation.world.height)
 
     def refresh(self) -> None:
@@ -91,7 +100,10 @@ class InSimulation:
         return nullcontext()
 
     def open_feed(self, app: object, event: str) -> SimulatedFeed:
-        """See `Backend.open_feed`."""
+        """Return the feed of a simulated app's calls.
+
+        Raises `InvalidInput` if the app is known to lack `event`.
+        """
         deployed = get_deployed_app(self._wallet, app)
         feed = SimulatedFeed(self._simulation, deployed)
         check_event_name(deployed, feed.name, event)
@@ -103,19 +115,19 @@ class InSimulation:
         on_sent: LineCallback,
         on_key: LineCallback | None = None,  # noqa: ARG002
     ) -> Iterator[None]:
-        """See `Backend.track_transactions`."""
+        """After the `with` block, call `on_sent` for each of its transactions. Ignores `on_key`."""
         count_before = self._simulation.world.count
         yield
         for _ in range(count_before, self._simulation.world.count):
             on_sent("a simulated transaction")
 
     def list_pending(self) -> list[str]:
-        """See `Backend.list_pending`."""
+        """Return an empty list, because a simulated call is never left pending."""
         return []
 
     def finish_pending(self, txid: str) -> None:
-        """See `Backend.finish_pending`."""
+        """Do nothing, because a simulated call is never left pending."""
 
     def payment(self, key: str, confirmations: int) -> PaymentState:  # noqa: ARG002
-        """See `Backend.payment`."""
+        """Return "final", because a simulated payment is never unfinished or displaced."""
         return "final"

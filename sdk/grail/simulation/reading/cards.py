@@ -55,7 +55,7 @@ class SimulatedAppSource:
         return self._world.get_app_state(self._app)
 
     def read_positions(self) -> tuple[int, Iterable[CoinView]]:
-        """See `AppSource`."""
+        """Return the number of the app's guarded coins and escrows, and a lazy iterator of them."""
         state = self._state
         views = Views(self._world, state)
         coins = (views.make_coin_view(position.coin) for position in state.coins.values())
@@ -63,20 +63,20 @@ class SimulatedAppSource:
         return len(state.coins) + len(state.orders), chain(coins, escrows)
 
     def list_recent_calls(self) -> Sequence[AppEvent]:
-        """See `AppSource`."""
+        """Return the last `CHART_CALLS` calls in the app's log, the oldest first."""
         rows = LoggedRows(self._world, self._state)
         return [rows[index] for index in range(len(rows))[-CHART_CALLS:]]
 
     def open_metrics(self) -> MetricSource:
-        """See `AppSource`."""
+        """Return the source of the app's metrics in the simulation."""
         return SimulatedSource(self._world, self._state)
 
     def build_market(self) -> Quotes:
-        """See `AppSource`."""
+        """Return the simulated exchange's current quotes."""
         return markets.build_market(self._world, self._state)
 
     def iter_recent_prices(self) -> Iterator[tuple[int | None, float | None]]:
-        """See `AppSource`."""
+        """Yield the heights of recent calls and the known prices after them, the newest first."""
         return markets.iter_recent_prices(self._world, self._state, CHART_CALLS)
 
 

@@ -305,7 +305,10 @@ def count_actions_up_to(log: Log, height: int, minimum: int = 0) -> int:
 def build_history(
     world: World, state: AppState, limit: int | None, since: object, confirmations: int
 ) -> History:
-    """See `grail.client.chain.history_reader.read_app_history`."""
+    """Return a simulated app's actions, the oldest first, each with the app's state after it.
+
+    See `grail.client.chain.history_reader.read_app_history` for the arguments.
+    """
     limit, confirmations = read_history_limits(limit, confirmations)
     log = state.log
     contract = state.app.contract
@@ -328,7 +331,7 @@ def build_history(
 
 
 def build_trace(world: World, subject: Any) -> Trace:
-    """See `Simulation.trace`."""
+    """Trace a simulated call from its receipt, preview or rejection; by default, the last call."""
     if rejection := find_rejection(subject):
         call = get_rejected_call(rejection)
         if not isinstance(call.app, tuple):

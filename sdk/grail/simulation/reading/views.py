@@ -303,7 +303,7 @@ class Views:
         ]
 
     def has_decimals(self, numbers: Iterable[int]) -> bool:
-        """See `DecimalsTest`."""
+        """Whether the main UTXO or one of these stored numbers names a token with decimals."""
         return self._world.has_decimals(self._state) or self._world.has_decimals_among(numbers)
 
     def has_call_decimals(

@@ -182,7 +182,10 @@ class Backtest(Listing):
         return factor
 
     def send(self, role: Role, side: int, fill: Fill) -> str:
-        """See `Listing`. Raises `InvalidInput` if the app pays less than it has quoted."""
+        """Make a trade, add its value to the arbitrage or the volume, and return "".
+
+        Raises `InvalidInput` if the app pays less than it has quoted.
+        """
         value = self.execute_trade(side, fill)
         if role == "arbitrage":
             self.arbitrage += value

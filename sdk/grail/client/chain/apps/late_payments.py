@@ -75,7 +75,7 @@ def _iter_late_payments(planned: Planned) -> Iterator[tuple[int, Asset, int]]:
 
 @dataclass(frozen=True)
 class _ChainTrials:
-    """See `ArrivalTrials`."""
+    """The `ArrivalTrials` of a chain, which plan a call again as if a payment had arrived."""
 
     planned: Planned
     users: Collection[int]

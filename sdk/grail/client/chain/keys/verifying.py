@@ -47,7 +47,10 @@ from grail.wallet.family import FamilyMember, Role
 async def verify_app(
     session: Session, contract: Contract, app: type[PooledApp], keys: Folders = None
 ) -> VerifiedApp:
-    """See `Connection.verify_app`."""
+    """Check that a deployed app and its related apps have a class's rules and the expected keys.
+
+    See `Connection.verify_app`.
+    """
     if not (isinstance(app, type) and issubclass(app, PooledApp)):
         raise InvalidInput(
             f"got {format_input(app, 60)}, expected a class of an app",

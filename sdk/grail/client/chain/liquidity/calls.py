@@ -293,12 +293,12 @@ class _Call:
         check_planned_flows(provider, quote, planned)
 
     def encode(self) -> bytes:
-        """See `QuoteLimit`."""
+        """Encode the terms of the call's first quote, for a repeat of the call in any process."""
         assert self.first is not None
         return self.first.encode().encode()
 
     def check(self, first: bytes) -> None:
-        """See `QuoteLimit`."""
+        """Raise `LimitMissed` if the latest quote is worse than `first`, beyond the slippage."""
         assert self.latest is not None
         _, provider, quote = self.latest
         slippage = self.limits.choose_slippage(provider, self.words)

@@ -65,7 +65,7 @@ class CircuitRunner:
     sender: bytes
 
     def run(self, method: Method, inputs: Mapping[str, int]) -> tuple[Flows, Callable[[], Runner]]:
-        """See `Runner`."""
+        """Draft a call, and return its flows and a function that gives the next state's runner."""
         planned = draft_on_credit(self.chain, Asked(method, private=inputs), self.sender)
         return Flows.from_plan(planned), partial(self._advance, planned)
 

@@ -30,7 +30,10 @@ from grail.wallet.tx_stages import list_accepted_stages
 
 
 class ChainDeskReader(DeskReader):
-    """See `DeskReader`. Use it only in the session's event loop, where no refresh interleaves."""
+    """The `DeskReader` of a chain, which reads a desk's orders from the ledger.
+
+    Use it only in the session's event loop, where no refresh interleaves.
+    """
 
     app: AsyncDeployedApp
     exchange: AsyncDeployedApp
@@ -49,27 +52,30 @@ class ChainDeskReader(DeskReader):
 
     @property
     def labels(self) -> Labels:
-        """See `DeskReader`."""
+        """The session's names of tokens."""
         return self._session.labels
 
     @property
     def height(self) -> int:
-        """See `DeskReader`."""
+        """The height of the ledger's newest block."""
         return self._session.ledger.height
 
     def build_market(self, *, confirmed: bool = False) -> Quotes:
-        """See `DeskReader`."""
+        """Return the exchange's quotes for the desk, from the ledger.
+
+        With `confirmed`, other people's unconfirmed calls are left out.
+        """
         chain = self.exchange.get_chain_state()
         if confirmed:
             chain = rewind_to_confirmed(self._session, chain)
         return build_market_at(self.exchange, chain, self.app.guarded_script)
 
     def is_open(self, outpoint: OutPoint) -> bool:
-        """See `DeskReader`."""
+        """Whether the ledger still has an order's escrow as an unspent coin."""
         return self._session.ledger.get_coin(outpoint) is not None
 
     def iter_open(self, owner: Any) -> Iterator[PlacedOrder]:
-        """See `DeskReader`."""
+        """Yield the ledger's open orders of a wallet, or with None of all, the oldest first."""
         script = None if owner is None else self._session.resolve_payee(owner)
         chain = _load_desk(self.app)
         views = self.app.make_decoder(chain)
@@ -88,7 +94,7 @@ class ChainDeskReader(DeskReader):
                 yield self._view_escrow(views, at, terms[at], coins[at].sats)
 
     def iter_all(self, owner: Any) -> Iterator[PlacedOrder]:
-        """See `DeskReader`."""
+        """Yield the open and finished orders of a wallet, or with None of all, the newest first."""
         script = None if owner is None else self._session.resolve_payee(owner)
         views = self.app.make_decoder(_load_desk(self.app))
         # Anybody can publish an escrow in another's name that no action can take.
@@ -99,7 +105,11 @@ class ChainDeskReader(DeskReader):
                     yield order
 
     def find(self, order: Any) -> PlacedOrder | None:
-        """See `DeskReader`. Each form of an order also stands for the fee bumps of its payment."""
+        """Return an order from the ledger, or None if the network lacks it.
+
+        Raises `InvalidInput` for anything that is not an order of this desk. Each form of an order
+        also stands for the fee bumps of its payment.
+        """
         ledger = self._session.ledger
         handle = _read_handle(order)
         first_txid = handle.txid if isinstance(handle, OutPoint) else handle
@@ -114,7 +124,10 @@ class ChainDeskReader(DeskReader):
         raise self._make_unknown_order_error()
 
     def is_undone(self, order: Any) -> bool:
-        """See `DeskReader`. A fee bump would spend the order's first input, and place an order."""
+        """Whether an order that `find` lacks certainly has no version under another id.
+
+        A fee bump would spend the order's first input, and place an order.
+        """
         if (funding := self._find_funding(order)) is None:
             return False
         # `find` has compared the terms of a `PlacedOrder`. An id or a receipt has none.
@@ -146,7 +159,10 @@ class ChainDeskReader(DeskReader):
         return [*self._iter_orders_in(self.app.make_decoder(_load_desk(self.app)), tx, None)]
 
     def add_typed_direction(self, order: PlacedOrder) -> PlacedOrder:
-        """See `DeskReader`. Only the machine that has placed the order knows it."""
+        """Return the order with `is_price_inverted` read from the store.
+
+        Only the machine that placed the order has this record.
+        """
         terms = order.amount_in, order.least, order.expires
         path = make_inverted_price_path(self.app.contract, order.direction.side, terms)
         return replace(order, is_price_inverted=self._session.store.read(path) is not None)

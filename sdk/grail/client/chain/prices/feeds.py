@@ -35,7 +35,10 @@ class StoredPrices:
         self._decoded: tuple[bytes | None, Sequence[PriceChange]] = None, ()
 
     def list_changes(self) -> Sequence[PriceChange]:
-        """See `FeedBackend`. The file is read each time, because another program may write it."""
+        """Return the price changes in this machine's store, the oldest first.
+
+        The file is read each time, because another program may write it.
+        """
         store = self._session.store
         name = make_file_name(self._get_contract())
         raw = store.read(name)
@@ -44,7 +47,7 @@ class StoredPrices:
         return self._decoded[1]
 
     def read_standing(self) -> Sequence[StandingPrice]:
-        """See `FeedBackend`."""
+        """Return the teacher's shared prices, then those that this machine set last."""
         changes = self.list_changes()
         own_prices = changes[-1].prices if changes else ()
         try:
@@ -70,14 +73,14 @@ class StoredPrices:
         return apps.prices.get(app, ())
 
     def derive_signer(self, wallet: str, app: Description) -> Signer:
-        """See `FeedBackend`."""
+        """Return a wallet's oracle signer for an app, through the session's cache."""
         return derive_signer(self._session.oracle_cache, self._derive_secret(wallet), app)
 
     def _derive_secret(self, wallet: str) -> bytes:
         return load_oracle_secret(self._session.store, self._session.network.chain, wallet)
 
     def sign(self, price: StandingPrice, *, names_token: bool) -> Mapping[str, int]:
-        """See `FeedBackend`."""
+        """Return a price signed for this feed's height, or the teacher's already signed price."""
         if price.wallet == TEACHER:
             for shared in self._list_shared_prices():
                 if (shared.base, shared.quote) == price.pair and shared.names_token == names_token:
@@ -112,7 +115,7 @@ class PricesAtHeight(StoredPrices):
         self._past = past
 
     def read_standing(self) -> Sequence[StandingPrice]:
-        """See `FeedBackend`."""
+        """Return the past prices that this object has, or else those that were set last."""
         return super().read_standing() if self._past is None else self._past
 
     def _get_height(self) -> int:

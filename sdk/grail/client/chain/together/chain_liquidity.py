@@ -106,7 +106,7 @@ class ChainLiquidityStep:
         return ChainStep(self._app, method, arguments, words=self.call.words)
 
     def resize(self, app: AsyncDeployedApp, read_output: Callable[[Source], int]) -> Arguments:
-        """See `StepSizer`."""
+        """Return the step's arguments for the app's state, quoting again if an input changed."""
         chain = app.get_chain_state()
         linked_amounts = self.call.read_linked_amounts(read_output)
         _, earlier_plans = split_earlier_steps(app)
@@ -121,5 +121,5 @@ class ChainLiquidityStep:
         return self._make_step().arguments
 
     def check_plan(self, planned: Planned) -> None:
-        """See `StepSizer`."""
+        """Raise `Refused` if the planned call pays less than the step's quote."""
         check_planned_flows(self.provider, self._quote, planned)

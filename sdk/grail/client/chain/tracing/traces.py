@@ -44,7 +44,10 @@ def _list_previewed_calls(subject: Any) -> list[Recorded]:
 
 
 async def build_trace(session: Session, subject: Any = None) -> Trace:
-    """See `Connection.trace`."""
+    """Trace a receipt, a txid, a preview or a rejection; by default, the session's last receipt.
+
+    See `Connection.trace`.
+    """
     if rejection := find_rejection(subject):
         call = get_rejected_call(rejection)
         return Trace(calls=[*_iter_call_traces(session, call, rejection=str(rejection))])

@@ -67,12 +67,12 @@ class ActionName(str):
         return super().__contains__(part)
 
     def startswith(self, prefix: Any, /, *bounds: Any) -> bool:
-        """See `str.startswith`."""
+        """Record the prefixes as used fragments, and return whether the name starts with one."""
         self._record_fragments(prefix)
         return super().startswith(prefix, *bounds)
 
     def endswith(self, suffix: Any, /, *bounds: Any) -> bool:
-        """See `str.endswith`."""
+        """Record the suffixes as used fragments, and return whether the name ends with one."""
         self._record_fragments(suffix)
         return super().endswith(suffix, *bounds)
 

@@ -94,11 +94,14 @@ class ReplayResolver(NamedTuple):
     children: dict[str, ResolvedApp]
 
     def find(self, token: int, /) -> ResolvedApp | CalleeStub | None:
-        """See `AppResolver`."""
+        """Return the recorded app or stub with this token, or None."""
         return self.apps.get(token)
 
     def child(self, app: Any, /) -> ResolvedApp:
-        """See `AppResolver`. Returns a placeholder if a rejected run did not get this far."""
+        """Return the recorded child of this app's class, with empty maps.
+
+        Returns a placeholder if a rejected run did not get this far.
+        """
         placeholder = ResolvedApp(app, None, (), (0, 0), CallContext(1, 1, {}, {}))
         child_app = self.children.get(app.layout.app.__name__, placeholder)
         return child_app._replace(app=app, maps=[{} for _ in app.maps])

@@ -133,7 +133,10 @@ def get_argument_decoder(hint: type, base: type[PlainPrice] = PlainPrice) -> Any
 def compute_plain_hash(
     shape: str, parts: Sequence[object], preimages: Preimages | None = None
 ) -> PlainHash:
-    """See `grail.hash`. `preimages` gets a hash that covers an owner or a token, at any depth."""
+    """Compute `grail.hash`, the Poseidon hash, of plain values.
+
+    `preimages` gets a hash that covers an owner or a token, at any depth.
+    """
     elements = (*map(_to_field_element, parts),)
     preimage = Preimage(shape, elements)
     digest = PlainHash(preimage.compute_digest())

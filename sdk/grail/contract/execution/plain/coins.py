@@ -315,7 +315,10 @@ class PlainEscrow(PlainHeld):
     __slots__ = ()
 
     def belongs_to(self, owner: object) -> Any:
-        """See `Escrow.belongs_to`."""
+        """Return whether the escrow pays this owner, by comparing their 64-bit marks.
+
+        That does not show who has placed it. See `Escrow.belongs_to`.
+        """
         mark = compute_escrow_mark(PlainOwner.assigned(owner).number)
         return YES if mark == self._grail_stored[0] else NO
 

@@ -552,7 +552,7 @@ def to_i64(value: object) -> Signed:
 
 
 def where(holds: object, if_true: Any, if_false: Any) -> Any:
-    """See `grail.where`."""
+    """Return `if_true` if the condition holds, else `if_false`: `grail.where` on plain values."""
     is_true = holds is YES or (type(holds) is not Truth and to_condition(holds) is YES)
     if type(if_true) is Unsigned or (type(if_true) is int and 0 <= if_true <= MAX_UINT):  # noqa: SIM102
         if type(if_false) is Unsigned or (type(if_false) is int and 0 <= if_false <= MAX_UINT):
@@ -567,7 +567,7 @@ def where(holds: object, if_true: Any, if_false: Any) -> Any:
 
 
 def isqrt(number: object) -> Any:
-    """See `grail.isqrt`."""
+    """Return the integer part of a square root: `grail.isqrt` on a plain number."""
     if type(number) is Signed and 0 <= (raw := _to_raw_int(number)) <= MAX_UINT:
         return Unsigned(math.isqrt(raw))
     return Unsigned(math.isqrt(finalize_number(to_unsigned(number))))
@@ -589,7 +589,10 @@ _FAST_PATH_TYPES = frozenset({Unsigned, int})
 
 
 def mul_div(a: Any, b: Any, c: Any, *, round_up: bool, has_wide: bool) -> Any:
-    """See `grail.mul_div`. `has_wide` says whether the app has a `U128` or an `I64`."""
+    """Return `a * b / c`, rounded down or with `round_up` up: `grail.mul_div` on plain numbers.
+
+    `has_wide` says whether the app has a `U128` or an `I64`.
+    """
     kinds = {type(a), type(b), type(c)}
     is_fast_path = kinds <= _FAST_PATH_TYPES
     with_sign = kinds != {Unsigned} and (is_signed(a) or is_signed(b) or is_signed(c))
@@ -612,7 +615,7 @@ def mul_div(a: Any, b: Any, c: Any, *, round_up: bool, has_wide: bool) -> Any:
 
 
 def ceil_div(left: Any, right: Any) -> Any:
-    """See `grail.ceil_div`."""
+    """Return `left / right`, rounded up: `grail.ceil_div` on plain numbers."""
     if is_signed(left) or is_signed(right):
         return -(-to_signed(left) // right)
     return round_quotient_up(to_unsigned(left) // right)

@@ -63,17 +63,17 @@ class CalledAppFacts:
         return [] if action is None else [(fact, width(fact, action)) for fact in action.facts]
 
     def fact(self, fact: Fact, /) -> Field:
-        """See `Facts.fact`."""
+        """Return a fact of the called app that has one element."""
         return self.parts(fact, 1)[0]
 
     def parts(self, fact: Fact, count: int, _: int = 0, /) -> Sequence[Field]:
-        """See `Facts.parts`."""
+        """Return the `count` elements of a fact of the called app."""
         if self._action is None and fact not in self._facts:
             self._facts[fact] = self._outer.parts(Fact(Name.CALL, (self._at, str(fact))), count)
         return self._facts[fact]
 
     def private_field(self, name: str, /) -> Field:
-        """See `Facts.private_field`."""
+        """Return the value given for this name, or else the caller's private input for it."""
         if name in self._given:
             return self._given[name]
         return self._outer.private_field(make_input_prefix(self._at, called=True) + name)
@@ -88,17 +88,17 @@ class ReadAppFacts:
         self._elements = elements
 
     def fact(self, fact: Fact, /) -> Field:
-        """See `Facts.fact`."""
+        """Return a fact of the main UTXO that is read. Reject others as a use of the sender."""
         if fact not in self._elements:
             rules.reject_use_during_read("the sender")
         return self._elements[fact]
 
     def parts(self, *_: object) -> NoReturn:
-        """See `Facts.parts`."""
+        """Reject the request, because a read of an app cannot use a third app."""
         rules.reject_use_during_read("a third app")
 
     def private_field(self, name: str, /) -> Field:
-        """See `Facts.private_field`."""
+        """Return the caller's private input that stands for this input of the app that is read."""
         return self._outer.private_field(make_input_prefix(self._at, called=False) + name)
 
 
