@@ -82,12 +82,12 @@ class _ExpressionColumn(NamedTuple):
 
 
 class Equality(NamedTuple):
-    """`total` equals the sum of the `terms`, each with its sign, except in the `breaking` calls."""
+    """`total` equals the sum of the `terms`, each with its sign, except in `violating_calls`."""
 
     total: str
     terms: Mapping[str, int]
     rounding: int
-    breaking: Sequence[ObservedCall]
+    violating_calls: Sequence[ObservedCall]
 
 
 class Books:
@@ -124,7 +124,7 @@ class Books:
         """Return the records whose sum is what the app holds of a token."""
         total = f"self.holds({self._tokens[place]})"
         equality = self._find_equality(total, self._records, MAX_TERMS)
-        calls = equality.breaking if equality else ()
+        calls = equality.violating_calls if equality else ()
         # A crowdfund pays everything to its creator, and keeps the list of pledges.
         is_swept = calls and all(
             c.pays_only_owners and not c.after.main_utxo.holds[place] for c in calls
@@ -154,12 +154,12 @@ class Books:
             if 0 < count_shares(chain, call.before) != count_shares(chain, call.after)
         ]
         places = [place for place in self._tokens if any(call.growth(place) for call in calls)]
-        breaking = [call for call in calls if not self._is_pro_rata(call, places)]
-        suspects = {call.action for call in breaking}
+        violating_calls = [call for call in calls if not self._is_pro_rata(call, places)]
+        suspects = {call.action for call in violating_calls}
         if places and len(suspects) <= 1 and {call.action for call in calls} - suspects:
             body = PRO_RATA.format(tokens=", ".join(self._tokens[place] for place in places))
             description = "Shares are issued and redeemed for their part of what the app holds."
-            yield self._write_invariant("shares_match_holdings", description, body, breaking)
+            yield self._write_invariant("shares_match_holdings", description, body, violating_calls)
 
     def _is_pro_rata(self, call: ObservedCall, places: Sequence[int]) -> bool:
         old, new = (count_shares(self._chain, state) for state in (call.before, call.after))
@@ -192,9 +192,9 @@ class Books:
         for terms in _generate_sums(records, size):
             if not (equality := self._test_equality(total, terms)):
                 continue
-            if not (equality.breaking or equality.rounding):
+            if not (equality.violating_calls or equality.rounding):
                 return equality
-            if best is None or len(equality.breaking) < len(best.breaking):
+            if best is None or len(equality.violating_calls) < len(best.violating_calls):
                 best = equality
         return best
 
@@ -212,17 +212,17 @@ class Books:
             return None
         rounding = 0
         is_supported = False
-        breaking: list[ObservedCall] = []
+        violating_calls: list[ObservedCall] = []
         for action, calls in self._calls.items():
             gaps = _add_rows([(column.changes[action], sign) for column, sign in parts])
             if wrong := [c for c, gap in zip(calls, gaps, strict=True) if not 0 <= gap <= limit]:
-                if breaking:
+                if violating_calls:
                     return None
-                breaking = wrong
+                violating_calls = wrong
             else:
                 rounding = max(rounding, *gaps)
                 is_supported |= max(map(abs, self._columns[total].changes[action])) > ROUNDING
-        return Equality(total, terms, rounding, breaking) if is_supported else None
+        return Equality(total, terms, rounding, violating_calls) if is_supported else None
 
     def _write_equality(self, name: str, description: str, equality: Equality) -> str:
         terms = sorted(equality.terms.items(), key=lambda term: -term[1])
@@ -233,15 +233,15 @@ class Books:
         )
         if equality.rounding:
             body = re.sub(r"\bself\.", "app.", body)
-        return self._write_invariant(name, description, body, equality.breaking)
+        return self._write_invariant(name, description, body, equality.violating_calls)
 
     def _write_invariant(
-        self, name: str, description: str, body: str, breaking: Sequence[ObservedCall]
+        self, name: str, description: str, body: str, violating_calls: Sequence[ObservedCall]
     ) -> str:
         lines = [f'"""{description}"""']
-        if breaking:
-            calls = (format_step(self._chain, call.step, call.result) for call in breaking)
-            suspect = breaking[0].action or "waiting"
+        if violating_calls:
+            calls = (format_step(self._chain, call.step, call.result) for call in violating_calls)
+            suspect = violating_calls[0].action or "waiting"
             lines.append(
                 f"# Only {suspect} breaks this. Either it has a bug, or this guess is wrong:"
             )

@@ -14,7 +14,7 @@ from grail.contract.compiled.description_checks.sales import find_declared_trade
 from grail.contract.datatypes.values import Number, Token, Wide
 
 SAMPLE = 100
-"""The calls of each action that are looked at. An equality is tested on all calls."""
+"""How many calls of each action are sampled. An exact equation is tested on all of them."""
 
 BACKED = '''\
 @grail.invariant
@@ -55,17 +55,18 @@ def propose_invariants(
     """Return the code of each invariant that fits the app. It need not hold."""
     observed = {
         action: [_observe_call(chain, node, step) for node, step in accepted[action]]
-        for action in (*chain.plain.methods, "")
+        for action in (*chain.plain.methods, "")  # "" is a step that only waits
         if accepted.get(action)
     }
     calls = [call for action in observed if action for call in observed[action][:SAMPLE]]
     tokens = _format_token_names(chain)
     deployed = [node.list_states()[0] for name in observed for node, _ in accepted[name][:SAMPLE]]
+    # First look for exact equations: a token's holdings equal a sum of the recorded amounts.
     books = Books(chain, tokens, list(dict.fromkeys(deployed)), observed)
     backings = {place: equality for place in tokens if (equality := books.find_backing(place))}
-    # Where no equality holds, an inequality may.
+    # For the other tokens, the holdings may still cover a map's sum.
     unbalanced = {
-        p: token for p, token in tokens.items() if p not in backings or backings[p].breaking
+        p: token for p, token in tokens.items() if p not in backings or backings[p].violating_calls
     }
     gains = [call for call in calls if max(call.gets) > 0]
     only_trades = bool(gains) and all(
@@ -76,7 +77,7 @@ def propose_invariants(
         *(books.propose_backing(place, equality) for place, equality in backings.items()),
         *books.propose_totals(),
         *books.propose_share_price(),
-        *_propose_backing(chain, unbalanced, calls),
+        *_propose_map_backing(chain, unbalanced, calls),
         *_propose_constant_product(chain, _format_reserves(chain, tokens), calls),
         *[ROUND_TRIP] * only_trades,
     ]
@@ -96,10 +97,13 @@ def _format_token_names(chain: AuditChain) -> dict[int, str]:
     return {index: format_field(chain, n) for index, n in enumerate(fields, 1)} | {-1: "grail.SATS"}
 
 
-def _propose_backing(
+def _propose_map_backing(
     chain: AuditChain, tokens: Mapping[int, str], calls: Sequence[ObservedCall]
 ) -> Iterator[str]:
-    """A map fits if its sum has often grown by just what a call has paid in."""
+    """Propose that the app can pay out a map, if its sum often grew by what a call paid in.
+
+    Only maps from one key to one `U64` or `U128` are considered.
+    """
     for index, app_map in enumerate(chain.plain.maps):
         if (
             app_map.record

@@ -46,7 +46,10 @@ class ExchangeState(NamedTuple):
     context: CallContext | None
 
     def run(self, app: PlainApp, method: str, arguments: Sequence[int] = ()) -> PlainCall:
-        """Run an action, or with `STATE` only `before`. Raises as `PlainApp.run` does."""
+        """Run an action. For the method `STATE`, run only the class's `before` hook.
+
+        Raises as `PlainApp.run` does.
+        """
         return app.run(
             method,
             self.main_utxo,
@@ -69,8 +72,9 @@ def fee_share_to_units(
 def find_fee_declaration(app: type) -> Trades | None:
     """Return the `Trades` declaration whose fee applies to a class, or None.
 
-    A subclass that overrides a part of the declaring class may have another fee. So it inherits
-    only a method's name, and that only with the action that uses the method.
+    A subclass that overrides a part of the declaring class may have another fee. So a constant or
+    a field no longer applies once it overrides any member but `start` or the declaration of
+    liquidity. A fee method no longer applies if it overrides a trading action, but not that method.
     """
     overridden: set[str] = set()
     for base in app.__mro__:
@@ -83,7 +87,7 @@ def find_fee_declaration(app: type) -> Trades | None:
         if isinstance(trades.fee, str):
             is_void = trades.fee not in overridden and not overridden.isdisjoint(trades.actions)
         else:
-            replaced_members = (
+            replaced_members = (  # `_grail_kind` is the SDK's own attribute
                 name
                 for name in overridden - {"start", "_grail_kind"}
                 if hasattr(base, name) and not isinstance(getattr(base, name), LiquidityActions)

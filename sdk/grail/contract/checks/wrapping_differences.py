@@ -83,7 +83,7 @@ def _iter_differences(node: ast.expr) -> Iterator[ast.BinOp]:
 
 
 def _may_subtract(node: ast.AST) -> bool:
-    """Return whether a node may add the rule of a difference. A payment lowers a balance."""
+    """Return whether a node may require a difference to be nonnegative, as a payment does."""
     match node:
         case ast.Call(ast.Attribute(attr=name)):
             return name in {"pay_out", "leave", "burn", "burn_share", "open", "call", "swap"}
@@ -91,7 +91,10 @@ def _may_subtract(node: ast.AST) -> bool:
 
 
 class _WrappingCheck(FunctionValues):
-    """Checks the operands of `%` and `abs` in one function."""
+    """Checks the operands of `%` and `abs` in one function.
+
+    The base class has the function's nodes and assignments, and the declared types of its names.
+    """
 
     def find_warnings(self, checks: EarlierChecks) -> Iterator[Doubt]:
         for node in self._nodes:
@@ -138,14 +141,15 @@ class _WrappingCheck(FunctionValues):
             differences = filter(_may_subtract, self._nodes)
             if sum(getattr(node, "lineno", 0) == difference.lineno for node in differences) == 1:
                 return True
-        # A trace has only the line, and a simulation does not trace a large app at its deploy.
+        # The declared types decide if the line has several subtractions, which a trace cannot tell
+        # apart, or if there is no trace: a simulation does not trace a large app at its deploy.
         return any(map(self._is_declared_unsigned, operands)) and all(
             map(self._keeps_unsigned, operands)
         )
 
     def _is_declared_unsigned(self, node: ast.expr) -> bool:
         declared_type = self._get_declared_type(node)
-        # In a helper, a parameter of type `int` may get Python's own.
+        # In a helper, a parameter of type `int` may hold a plain int, which can be negative.
         is_converted = not isinstance(node, ast.Name) or is_action(self._function)
         return declared_type in (Number, Wide) or (declared_type is int and is_converted)
 

@@ -283,7 +283,7 @@ class Backtest(Listing):
                 f"fee for both directions, which is then {share:z.4%} ± {error:.4%}, and no "
                 f"rounding: {fees.DECLARE_FEE_HINT}"
             )
-        elif isinstance(self.fee, fees.MeasuredFee) and self.fee.is_assumed:
+        elif isinstance(self.fee, fees.MeasuredFee) and self.fee.assumes_symmetric_fee:
             self.warnings["fee"] = (
                 f"is assumed to have one fee for both directions: {fees.DECLARE_FEE_HINT}"
             )

@@ -95,7 +95,7 @@ class MeasuredFee:
     def __init__(self, venue: Venue, sizes: tuple[float, float]) -> None:
         """`sizes` has the value of both reserves in units of each token."""
         self._on_output = False
-        self._has_changed = False
+        self._has_fee_changed = False
         self._product_fees = _fit_constant_product_fees(venue.market, on_output=False)
         if self._product_fees is None and (
             output_fees := _fit_constant_product_fees(venue.market, on_output=True)
@@ -105,7 +105,9 @@ class MeasuredFee:
         self._share: float | None = None
         a, b = venue.market.reserves
         price = venue.market.price
-        self._is_balanced = bool(a and b) and math.isclose(price or 0, b / a, rel_tol=1e-4)
+        self._is_price_reserve_ratio = bool(a and b) and math.isclose(
+            price or 0, b / a, rel_tol=1e-4
+        )
         self.unknown_reason = ""
         """Why the fees are unknown, once they are."""
         self.estimate: tuple[float, float] | None = None
@@ -121,12 +123,16 @@ class MeasuredFee:
                 self._measure_with_trial_trades(venue, sizes)
 
     @property
-    def is_assumed(self) -> bool:
+    def assumes_symmetric_fee(self) -> bool:
         """Whether a reversal shows only the sum of both directions' fees, which is then halved."""
-        return self._product_fees is None and not self.unknown_reason and not self._is_balanced
+        return (
+            self._product_fees is None
+            and not self.unknown_reason
+            and not self._is_price_reserve_ratio
+        )
 
     def _measure_with_trial_trades(self, venue: Venue, sizes: tuple[float, float]) -> None:
-        """Find the fee by a trade that can be reversed, since later ones may end at an edge."""
+        """Find the fee now, since a later trade may leave the liquidity, and not be reversible."""
         for fraction in (1e-3, 1e-4, 1e-5):
             for side in (0, 1):
                 trial = venue.copy()
@@ -178,7 +184,7 @@ class MeasuredFee:
             )
             return None
         fee = fee_share_to_units(share, amount_in, amount_out, on_output=self._on_output)
-        # a sender's discount
+        # If the sender paid less or got more than quoted, the fee was that much lower.
         return fee[0] - (amount_in - trade.paid), fee[1] - (trade.taken - amount_out)
 
     def _measure_product_fee(self, market_after: Quotes, trade: Trade) -> float | None:
@@ -193,11 +199,15 @@ class MeasuredFee:
         return _compute_implied_fee(trade.before, side, trade.quoted, 0, on_output=self._on_output)
 
     def _confirm_fee_by_reversal(self, venue: Venue, trade: Trade, rate: float) -> float | None:
+        """Return the fee's share, and measure it again if a reversal of the trade disagrees.
+
+        If the new share disagrees too, this sets `unknown_reason`, and returns None.
+        """
         fill = trade.quoted
         market_after = venue.market
         reverse = market_after.try_sell(1 - trade.side, fill.taken)
         if reverse is None or reverse.paid != fill.taken:
-            return None if self._has_changed else self._share
+            return None if self._has_fee_changed else self._share
         loss = 1 - math.sqrt(reverse.taken / fill.paid)
         price_move = abs(1 - fill.taken / fill.paid / rate) if rate else 0
 
@@ -208,7 +218,7 @@ class MeasuredFee:
             return abs(loss - share) <= abs(share) * (0.01 + 2 * price_move) + tolerance
 
         if not matches_loss(self._share):
-            self._has_changed = self._share is not None
+            self._has_fee_changed = self._share is not None
             self._share = (
                 self._estimate_from_round_trips(venue) if self.estimate else market_after.fee
             )
@@ -232,7 +242,7 @@ def _bound_fee_by_reversal(venue: Venue, side: int, units: int) -> tuple[float, 
     price_move = abs(forward.taken / forward.paid * repeat.paid / repeat.taken - 1)
     rounding = _estimate_rounding_error(forward)
     max_fee = loss + abs(loss) * price_move  # a price's move refunds some of the fee
-    # before the trade could raise a fee
+    # `opposite` was quoted first, so it shows the fee before the trade could raise it.
     if opposite is not None and opposite.paid == forward.taken:
         max_fee = min(max_fee, 1 - math.sqrt(opposite.taken / forward.paid))
     return loss - rounding, max_fee + rounding

@@ -1,4 +1,4 @@
-"""Links the recorded calls of a transaction: which app called which, and what that paid it."""
+"""Links the recorded calls of a transaction: who called whom, and what each callee paid."""
 
 from __future__ import annotations
 
@@ -17,7 +17,11 @@ from grail.wallet.tx_stages import list_spent_coins
 
 
 def flatten_call_tree(call: Recorded) -> list[Recorded]:
-    """Return a call, and then its callees at any depth. They get classes from their caller."""
+    """Return a call, and then its callees at any depth.
+
+    Each callee gets its Python class from its caller's app field, and its payments are added to
+    the caller's `effects.received`.
+    """
     if not call.called or call.effects is None:
         return [call]
     descendants = list[Recorded]()
@@ -51,12 +55,13 @@ def _list_token_ids(call: Recorded) -> list[int]:
     """Return the number of each token that an accepted call's coins count. Sats are 0."""
     assert call.effects is not None
     assert call.description is not None
-    main_fields = call.effects.main_utxo_after[1]
+    _, main_fields, _ = call.effects.main_utxo_after
     refs = cast(Any, call.description.tokens)
     return [call.app.token.fe, *(main_fields[ref.field] for ref in refs), 0]
 
 
 def _find_token_index(tokens: Sequence[int], token: int) -> int:
+    """Return a token's position in a coin's amounts. Sats come last."""
     return tokens.index(token) if token else -1
 
 

@@ -1,4 +1,4 @@
-"""Runs an app's invariants on sample calls, and warns of those that are vacuous."""
+"""Runs an app's invariants on sample calls, and warns of those that check little or nothing."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ class VacuityChecker:
             self._observe_step(call, node.state, names)
 
     def observe_deploys(self, calls: Iterable[StepInput]) -> None:
-        """Run the invariants after these deploys, and try the deploys as if they were steps."""
+        """Run the invariants after these deploys, and also across each, as if it were an action."""
         for deploy in calls:
             try:
                 result = self._chain.execute(deploy, None)
@@ -89,8 +89,8 @@ class VacuityChecker:
         """Return the invariants with code that no observed step has reached."""
         return list(filter(self._monitor.has_unreached_code, self._invariants))
 
-    def add_names(self, invariant: str, used: UsedNames) -> None:
-        """Add the names that a proof has seen, also on paths that no sample has taken."""
+    def add_used_names(self, invariant: str, used: UsedNames) -> None:
+        """Add the actions and events that `grail.verify` saw an invariant use, on any path."""
         known = self._monitor.used[invariant]
         known.actions |= used.actions
         known.fragments |= used.fragments

@@ -1,4 +1,7 @@
-"""Truth values, `and`, `or`, `not`, `any` and `all` as merged branches."""
+"""What a merged method calls instead of `bool`, `and`, `or`, `not`, `any` and `all`.
+
+If a condition depends on the call, both sides run, and the circuit selects the result.
+"""
 
 from __future__ import annotations
 
@@ -60,7 +63,7 @@ def select_value(test: Any, if_true: object, if_false: object) -> Any:
 
 
 def boolean(value: Any = False, /) -> Any:
-    """`bool(value)`. Python can compute with the result, so it is a merged constant."""
+    """`bool(value)`. The result is `True` or `False` on each side, so arithmetic works on it."""
     test = truth(value)
     result = select_value(test, if_true=True, if_false=False)
     if isinstance(result, Condition) and isinstance(test, Condition):
@@ -70,7 +73,7 @@ def boolean(value: Any = False, /) -> Any:
 
 def inverted(value: Any) -> Any:
     """`~value`."""
-    if isinstance(value, bool | Condition):
+    if isinstance(value, bool | Condition):  # `~True` is -2, but `~condition` is its opposite
         get_flow().plan.require_option(ExactOption.BOOLS)
     return ~value
 
@@ -94,9 +97,9 @@ def both(first: Any, rest: Block) -> Any:
     flow = get_flow()
     with flow.track_variables(rest):
         result = branch(first, evaluate_rest, _make_short_circuit_block(first, bools.FALSE))
-    is_new = isinstance(result, Condition) and second and result is not second[0]
-    is_new = is_new and result is not bools.FALSE
-    if is_new and all(isinstance(operand, Condition) for operand in (first, *second)):
+    is_merged = isinstance(result, Condition) and second and result is not second[0]
+    is_merged = is_merged and result is not bools.FALSE
+    if is_merged and all(isinstance(operand, Condition) for operand in (first, *second)):
         vars(result)["conjuncts"] = first, *second  # a rule then shows the comparison that fails
     return result
 

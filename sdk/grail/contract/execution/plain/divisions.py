@@ -1,8 +1,8 @@
 """Asks the compiler whether a `mul_div` rejects a result above 64 bits.
 
 In an app without a `U128` or an `I64` it does, unless its divisor *could* have more than 187 bits,
-as a product of three `U64` could. Numbers do not show what they could have been. So a method is
-traced once, when it first computes such a result.
+as a product of three `U64` could. Only the compiler knows a divisor's largest possible value. So a
+method is traced once, when it first computes such a result.
 """
 
 from __future__ import annotations
@@ -28,7 +28,10 @@ class Divisions:
     """The lines at which an app's circuits divide."""
 
     with_other_apps: Callable[[Layout], object] | None = None
-    """The compiler's function of this name. Without it, an app with app fields has the limit."""
+    """Compiles the classes of the app fields, which a trace needs.
+
+    Without it, an app with app fields is not traced, and has the limit.
+    """
 
     described: Description | None = None
     """The compiled app, if it is at hand. Then nothing is traced."""
@@ -43,8 +46,8 @@ class Divisions:
         Raises `InvalidInput` if the line has divisions of both kinds.
         """
         if method not in self._lines:
-            charge_cost(PER_RUN)  # a simulated app's card has no allowance, so it never traces
-            # outside the running call
+            charge_cost(PER_RUN)  # raises while an app is displayed, which must never trace
+            # A new context keeps the trace apart from the running call.
             self._lines[method] = Context().run(self._find_division_lines, method)
         narrow, wide = self._lines[method]
         line = location.find_app_line()

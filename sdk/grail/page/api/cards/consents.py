@@ -24,14 +24,15 @@ async def add_wallet_rejection(
 ) -> Sequence[Assembled]:
     """State why the wallet would reject an offer's call without its quote, and ask for consent.
 
-    A quote, a preview or a minimum switches the wallet's guards off. A dry run without them asks
-    the wallet itself, so a card has each guard that a program has.
+    The form's request has a quote, a preview or a minimum, so the wallet skips its guards. This
+    drafts the request without them, and turns a rejection into a warning that needs consent.
 
-    Returns the offer's transactions if that run has made them too, and otherwise none.
+    Returns the drafted transactions if the form's request would make the same, and otherwise none.
     """
     if offer.unquoted_request is None:
         return ()
-    # The offer has already reported the call's warnings, and has paid for a search of "max".
+    # The offer has already reported the call's warnings, and its search for "max" has already
+    # counted against the server's limit.
     quiet_call = replace(call, warnings=[], charge_search=lambda: None)
     try:
         if offer.shares_draft:
@@ -78,7 +79,7 @@ def _estimate_worth(offer: RouteOffer, change: BalanceChange) -> Fraction | None
     if offer.sat_value is not None:
         name, units_per_sat = offer.sat_value
         sats_per_unit[name] = 1 / units_per_sat
-    # Beside tokens, sats are only a tip or the like.
+    # If tokens move, the sats are ignored: they are only a tip or the like.
     gets = change.tokens or {SATS: change.transferred_sats}
     sides = ({name: n * sign for name, n in gets.items() if n * sign > 0} for sign in (-1, 1))
     worths = (
