@@ -18,8 +18,11 @@ pytestmark = pytest.mark.nightly
 
 FIRST = read_seed()
 TRANSACTIONS = 20_000
-MODELLED = re.compile(r"grail\.protocol\.charms\.(?!call_)\w+_rules:")
-"""The slow model has neither calls between apps nor the enclave's rules for signing."""
+MODELLED = re.compile(r"grail\.protocol\.charms\.(?!call_|stage_)\w+_rules:")
+"""The slow model has neither calls between apps nor the enclave's rules for signing.
+
+Stages have their own random transactions, in tests/grail/protocol/charms/test_stages.py.
+"""
 GUARDS = sorted({guard for _, guard in guards() if MODELLED.match(guard)})
 
 

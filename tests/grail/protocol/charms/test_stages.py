@@ -22,6 +22,9 @@ from generators.staged_spells import (
     two_payments,
     zap,
 )
+from guards import guards, without
+from harness.scale import scale_cases, scale_count
+from harness.seeds import read_seed
 from model_sample import Sample, ideal, proof_of
 from reference_models import slow_rules, slow_stages
 from reference_models.slow_reading import No
@@ -489,8 +492,8 @@ def to_sample(draft):
     return Sample(raw, tuple(draft.prevouts), raws, draft.record, book.NETWORK)
 
 
-def draw_drafts(count):
-    for seed in range(count):
+def draw_drafts(count, first_seed=0):
+    for seed in range(first_seed, first_seed + count):
         chance = Random(seed)
         draft = draw_random(chance)
         yield spoil_randomly(draft, chance) if seed % 2 else draft
@@ -500,17 +503,50 @@ def list_facts(checked):
     return {bytes(c.contract): (c.facts, c.digest) for c in checked.contracts if c.action}
 
 
-def test_the_slow_model_of_the_protocol_page_agrees():
-    verdicts = Counter()
-    for draft in draw_drafts(24):
-        try:
-            expected = slow_stages.list_facts(to_sample(draft))
-        except No:
-            expected = None
-        verdicts[name := verdict(draft)] += 1
-        got = [*map(list_facts, draft.check().stages)] if name == "correct" else None
+def run_both_models(draft):
+    """Return the facts of each stage by the engine and by the slow model. A rejection is None."""
+    try:
+        expected = slow_stages.list_facts(to_sample(draft))
+    except No:
+        expected = None
+    got = [*map(list_facts, draft.check().stages)] if verdict(draft) == "correct" else None
+    return got, expected
+
+
+def check_that_the_models_agree(count, first_seed=0):
+    correct_count = 0
+    for draft in draw_drafts(count, first_seed):
+        got, expected = run_both_models(draft)
         assert got == expected
-    assert 3 < verdicts["correct"] < 21
+        correct_count += got is not None
+    assert count / 8 < correct_count < count * 7 / 8
+
+
+def test_the_slow_model_of_the_protocol_page_agrees():
+    check_that_the_models_agree(24)
+
+
+MANY_DRAFTS = 30_000
+NEVER_DRAWN = ("_check_listed_apps", "a backed token")
+"""A random draft lists exactly its apps, and no backed token acts in it."""
+DRAWN_GUARDS = [
+    name
+    for _, name in guards()
+    if "stage_rules:" in name and not any(part in name for part in NEVER_DRAWN)
+]
+
+
+@pytest.mark.nightly
+def test_G5_the_slow_model_agrees_on_many_stages():
+    check_that_the_models_agree(scale_count(MANY_DRAFTS, minimum=300), read_seed())
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("name", scale_cases(DRAWN_GUARDS, minimum=2))
+def test_G5_the_slow_model_finds_a_missing_rule_of_stages(name):
+    with without(name):
+        results = map(run_both_models, draw_drafts(MANY_DRAFTS, read_seed()))
+        assert any(got != expected for got, expected in results)
 
 
 class Chain:
