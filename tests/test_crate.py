@@ -18,7 +18,7 @@ def numbers(version: str) -> tuple[int, ...]:
 
 def test_no_locked_crate_wants_a_newer_rust() -> None:
     ours = tomllib.loads(MANIFEST.read_text())["package"]["rust-version"]
-    command = ["cargo", "metadata", "--offline", "--locked", "--format-version=1"]
+    command = ["cargo", "metadata", "--locked", "--format-version=1"]
     command += ["--filter-platform=x86_64-unknown-linux-gnu", f"--manifest-path={MANIFEST}"]
     done = subprocess.run(command, capture_output=True, text=True, check=True)
     packages = json.loads(done.stdout)["packages"]
