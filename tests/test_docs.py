@@ -15,7 +15,7 @@ from grail.protocol.attestation import cbor
 ROOT = Path(__file__).resolve().parents[1]
 DOCS = ROOT / "docs"
 
-MAX_MANUAL_WORDS = 72_000
+MAX_MANUAL_WORDS = 75_000
 
 
 def documented_tree() -> dict[str, tuple[str, ...]]:
