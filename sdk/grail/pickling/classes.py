@@ -213,7 +213,7 @@ def make_enum(
         namespace["__module__"] = identity.module
         namespace["__qualname__"] = identity.qualname
         for member_name, value in values.items():
-            namespace[member_name] = value  # noqa: PERF403 -- it is no plain dict
+            namespace[member_name] = value
 
     enum: Any = types.new_class(name, bases, None, fill_namespace)
     own = identity.find_program_class() if may_share else None

@@ -12,7 +12,7 @@ def marks_in(board):
 
 
 def has_won(marks):
-    for line in LINES:  # noqa: SIM110
+    for line in LINES:
         if marks & line == line:
             return True
     return False

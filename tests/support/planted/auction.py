@@ -1,7 +1,5 @@
 """An auction of one lot; the money of whoever is outbid goes back to him at once."""
 
-# ruff: noqa: SIM102 -- as its author wrote it
-
 from grail import U64, Guarded, Owner, PooledApp, Step, Token, action, invariant
 
 

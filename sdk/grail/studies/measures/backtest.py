@@ -99,7 +99,7 @@ class Backtest(Listing):
 
     def check_stated_fee(self) -> None:
         """Compare a stated fee with trial trades in the present state."""
-        if isinstance(self.fee, StatedFee) and "stated" not in self.warnings:  # noqa: SIM102
+        if isinstance(self.fee, StatedFee) and "stated" not in self.warnings:
             if mismatch := next(filter(None, self._iter_fee_mismatches(self.fee)), ""):
                 self.warnings["stated"] = f"{mismatch}: check fee= in its Trades(...)"
 

@@ -554,7 +554,7 @@ def to_i64(value: object) -> Signed:
 def where(holds: object, if_true: Any, if_false: Any) -> Any:
     """Return `if_true` if the condition holds, else `if_false`: `grail.where` on plain values."""
     is_true = holds is YES or (type(holds) is not Truth and to_condition(holds) is YES)
-    if type(if_true) is Unsigned or (type(if_true) is int and 0 <= if_true <= MAX_UINT):  # noqa: SIM102
+    if type(if_true) is Unsigned or (type(if_true) is int and 0 <= if_true <= MAX_UINT):
         if type(if_false) is Unsigned or (type(if_false) is int and 0 <= if_false <= MAX_UINT):
             return Unsigned(if_true if is_true else if_false)
     if either := getattr(if_true, "either", None) or getattr(if_false, "either", None):
