@@ -40,7 +40,9 @@ class IndexFund(grail.PooledApp):
             budget = budgets[index]
             needed = shares * self.units[index]
             tx.pay_in(self.usd, budget)
-            bought = tx.swap(self.exchanges[index], self.usd, budget, get=token, min_out=needed)
+            bought = tx.swap(
+                self.exchanges[index], self.usd, budget, get=token, min_out=needed, partial=True
+            )
             tx.pay_out(token, bought - needed, allow_zero=True)
         tx.leave(self.usd, 0)  # an exchange may take less than its budget
         tx.mint(shares)
@@ -49,7 +51,7 @@ class IndexFund(grail.PooledApp):
     def sell(self, tx: Call, shares: Shares, min_out: Dollars) -> None:
         """Sell the tokens of these shares, for at least so many dollars in all."""
         for token, units, exchange in zip(self.tokens, self.units, self.exchanges, strict=True):
-            tx.swap(exchange, token, shares * units, get=self.usd, min_out=1)
+            tx.swap(exchange, token, shares * units, get=self.usd, min_out=1, partial=True)
         tx.require(self.holds(self.usd) >= min_out, "too few dollars")
         tx.leave(self.usd, 0)
         self.redeem(tx, shares)  # pays out what an exchange has not taken

@@ -26,6 +26,7 @@ from grail.runtime.code_origin import (
 from grail.zk.refusal_kinds import (
     classify_rule_message,
     is_overdraft_message,
+    is_partial_sale_message,
     is_price_age_message,
     is_shift_message,
     is_wide_result_message,
@@ -39,6 +40,11 @@ _OVERDRAFT_HINT = "insufficient balance: the call takes more out of the app than
 _PRICE_AGE_HINT = (
     "a price is valid from the block height at which it was signed, for as many blocks as the "
     "app's within= allows. The numbers are heights. Ask the oracle to sign the price again"
+)
+
+_PARTIAL_SALE_HINT = (
+    "trade a smaller amount, which the exchange takes in full. To accept a partial sale, the app's "
+    "author must write tx.swap(..., partial=True), and pay out or record the rest"
 )
 
 WIDE_PRODUCT_HINT = (
@@ -153,6 +159,8 @@ def _find_hint(message: str, kind: RefusalKind) -> str:
         return _OVERDRAFT_HINT
     if is_price_age_message(message):
         return _PRICE_AGE_HINT
+    if is_partial_sale_message(message):
+        return _PARTIAL_SALE_HINT
     if is_wide_result_message(message):
         return WIDE_PRODUCT_HINT
     for operator, hint in _SHIFT_HINTS.items():

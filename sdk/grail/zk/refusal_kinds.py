@@ -77,6 +77,11 @@ def is_price_age_message(message: str) -> bool:
     return message.startswith(("an old price", "a price of the future"))
 
 
+def is_partial_sale_message(message: str) -> bool:
+    """Whether this is the rule that an exchange takes the whole amount of a `tx.swap`."""
+    return message.startswith("the exchange takes less than the amount of tx.swap")
+
+
 def is_reentry_message(message: str) -> bool:
     """Whether this is the rule that no app is called during its own action."""
     return message.endswith(" would be called in the middle of its own action")

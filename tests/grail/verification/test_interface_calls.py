@@ -111,7 +111,7 @@ class Fund(grail.PooledApp):
     def buy(self, tx, each: U64, shares: U64):
         tx.pay_in(self.usd, 2 * each)
         for token, exchange in zip(self.tokens, self.exchanges):
-            got = tx.swap(exchange, self.usd, each, get=token, min_out=shares)
+            got = tx.swap(exchange, self.usd, each, get=token, min_out=shares, partial=True)
             SURPLUS
         tx.leave(self.usd, 0)
         tx.mint(shares)
@@ -132,6 +132,17 @@ def test_a_fund_that_swaps_is_proved_and_its_twin_is_broken():
     assert (verdict.verdict, verdict.note) == ("broken", ""), verdict
     state = verdict.counterexample.replay(grail.simulate()).state
     assert max(state.holds.values()) > state.shares
+
+
+def test_only_a_partial_swap_strands_a_rest():
+    source = FUND.replace("SURPLUS", "pass").replace("tx.leave(self.usd, 0)", "pass")
+    source = source.partition("def a_share")[0] + (
+        "def keeps_no_dollars(self, step):\n        return self.holds(self.usd) == 0\n"
+    )
+    whole = grail.verify(module_of(source.replace(", partial=True", "")).Fund)
+    assert whole.proved, whole
+    verdict = grail.verify(module_of(source).Fund).invariants["keeps_no_dollars"]
+    assert (verdict.verdict, verdict.note) == ("broken", ""), verdict
 
 
 def test_an_app_holds_no_shares_of_nobody():

@@ -24,6 +24,14 @@ class Buyer(grail.PooledApp):
         self.exchange = exchange
 
 
+class PartialBuyer(Buyer):
+    @action
+    def buy(self, tx: Call, amount: U64, min_out: U64 = 1) -> U64:
+        return tx.swap(
+            self.exchange, self.usd, amount, get=self.gold, min_out=min_out, partial=True
+        )
+
+
 class Basket(grail.PooledApp):
     usd: Token
     tokens: list[Token] = [...] * 2

@@ -1,4 +1,8 @@
-"""The rules of `tx.swap`, which is a call of `grail.Exchange.trade` within bounds."""
+"""The rules of `tx.swap`, which is a call of `grail.Exchange.trade` within bounds.
+
+In a *whole* swap, which is the default, the exchange must take exactly the amount. In a *partial*
+swap it may take less, and the rest stays in the app's main UTXO.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +20,7 @@ TRADE_SIGNATURE = "trade(Token,Number,Token)"
 """The signature of the one action of `grail.Exchange`."""
 
 TAKES_MORE = "the exchange takes more than the amount of tx.swap"
+TAKES_LESS = "the exchange takes less than the amount of tx.swap"
 GIVES_LESS = "the exchange pays less than min_out"
 SAME_TOKEN = "tx.swap sells and buys the same token"  # noqa: S105 -- a message
 """The messages of a swap's rules. The ids of apps cover them."""
@@ -23,6 +28,12 @@ SAME_TOKEN = "tx.swap sells and buys the same token"  # noqa: S105 -- a message
 OTHER_TOKENS = "the exchange does not trade this pair of tokens"
 EXTRA_PAYMENT = "the exchange also pays sats or its shares, which tx.swap cannot pass on"
 """The messages of an adapter's rules. Its id covers them."""
+
+PARTIAL_SWAPS_MARK = "_grail_has_partial_swaps"
+"""The attribute of a class that was loaded from a pickle of 0.16.0, where all swaps were partial.
+
+Pickles hold this name. A subclass that is written later does not inherit the mark.
+"""
 
 EXCHANGE_FIELD = "exchange"
 """The one field of an adapter."""
@@ -40,6 +51,20 @@ class SwapBounds(NamedTuple):
     amount: Any
     get: Any
     min_out: Any
+    is_partial: bool
+
+
+def is_partial_swap(app: type, partial: object) -> bool:
+    """Return whether the exchange may take less, given the argument `partial` of `tx.swap`.
+
+    Raises `InvalidInput` for anything but a constant: an app's id fixes the rule of each swap.
+    """
+    if type(partial) is not bool:
+        raise_misuse(
+            f"tx.swap: partial got {describe_app_value(partial)}, expected True or False",
+            "write partial=True, or omit it",
+        )
+    return partial or PARTIAL_SWAPS_MARK in vars(app)
 
 
 def check_swap_arguments(exchange: object, give: object, get: object) -> None:

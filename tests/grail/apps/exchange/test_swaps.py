@@ -4,14 +4,14 @@ import inspect
 import pickle
 
 import pytest
-from sample_apps.swap_apps import DEPTH, Buyer, Native, RareRebate, Shop, open_shop
+from sample_apps.swap_apps import DEPTH, Buyer, Native, PartialBuyer, RareRebate, Shop, open_shop
 
 import grail
 from grail import U64, Call, Token, action
 from grail.apps.batch.rules import Exchange as BatchExchange
 from grail.apps.exchange.adapter import make_adapter_class
 from grail.contract.app_class.layout import Layout
-from grail.contract.app_class.swaps import EXTRA_PAYMENT, GIVES_LESS, TAKES_MORE
+from grail.contract.app_class.swaps import EXTRA_PAYMENT, GIVES_LESS, TAKES_LESS, TAKES_MORE
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.errors import InvalidInput, Refused, Unsatisfied
 
@@ -23,7 +23,7 @@ def deploy_buyer(wallet, exchange, **options):
 def test_a_swap_returns_the_gain_and_its_adapter_keeps_nothing(either):
     alice = either.wallet("alice")
     shop = open_shop(alice)
-    buyer = deploy_buyer(alice, "SHOP")
+    buyer = alice.deploy(PartialBuyer(usd="USD", gold="GOLD", exchange="SHOP"))
     receipt = alice.use(buyer.buy(8_000))  # the shop takes only 5,000
     assert receipt.returned == 5_000
     assert buyer.state.holds == {"USD": 10**6 - 5_000, "GOLD": 5_000}
@@ -32,6 +32,32 @@ def test_a_swap_returns_the_gain_and_its_adapter_keeps_nothing(either):
     assert adapter.fields.keys() - {"last_block", "shares", "opened"} == {"exchange"}  # no owner
     with pytest.raises(Unsatisfied, match=GIVES_LESS):
         alice.use(buyer.buy(8_000, min_out=5_001))
+
+
+def test_a_swap_sells_the_whole_amount_or_fails(either):
+    alice = either.wallet("alice")
+    buyer = deploy_buyer(alice, open_shop(alice))
+    with pytest.raises(Unsatisfied, match=TAKES_LESS) as error:
+        alice.use(buyer.buy(5_001))  # the shop takes only 5,000
+    assert "5,000" in str(error.value)
+    assert "partial=True" in error.value.hint
+    assert buyer.state.holds["USD"] == 10**6
+
+    assert alice.use(buyer.buy(5_000)).returned == 5_000
+
+
+def test_the_rule_of_a_swap_is_no_argument_of_the_call(sim):
+    class Undecided(Buyer):
+        @action
+        def buy(self, tx: Call, is_partial: bool):
+            tx.swap(self.exchange, self.usd, 9, get=self.gold, min_out=1, partial=is_partial)
+
+    with pytest.raises(InvalidInput, match="partial"):
+        describe(Undecided)
+    alice = sim.wallet("alice")
+    with pytest.raises(InvalidInput, match="partial"):  # noqa: PT012 -- either line may raise
+        app = alice.deploy(Undecided(usd="USD", gold="GOLD", exchange=open_shop(alice)))
+        alice.use(app.buy(is_partial=True))
 
 
 def test_the_result_of_create_pool_is_an_exchange(either):

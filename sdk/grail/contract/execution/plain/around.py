@@ -56,6 +56,8 @@ class InterfaceRequest(NamedTuple):
     signature: Any
     arguments: Sequence[int]
     least: Mapping[int | None, int]
+    may_take_less: bool = True
+    """False for a `tx.swap` without `partial=True`: the callee must take exactly its bound."""
 
 
 class InterfaceReply(NamedTuple):
