@@ -20,6 +20,8 @@ from typing import Any, NamedTuple, cast
 
 from cloudpickle import cloudpickle
 
+from grail.contract.app_class.swaps import PARTIAL_SWAPS_MARK
+from grail.contract.app_class.utxo_classes import MainUtxo
 from grail.contract.datatypes.abi.author_classes import is_same_member
 from grail.contract.datatypes.composites.enums import is_user_method
 from grail.contract.datatypes.list_fields import Several
@@ -136,7 +138,7 @@ def select_members(class_: type, members: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def list_early_members(dataclass: Any) -> dict[str, object]:
-    """Return what the instances of a dataclass need before `fill_class`.
+    """Return what the instances of a dataclass need before `restore_members`.
 
     Its methods may read an instance, also as a dict's key, which then loads before them.
     """
@@ -171,7 +173,7 @@ def make_class(
     namespace: Mapping[str, Any],
     identity: ClassIdentity | None,
 ) -> type:
-    """Create a loaded class. `fill_class` follows, since its members may refer to it."""
+    """Create a loaded class. `restore_members` follows, since its members may refer to it."""
     if identity and (own := identity.find_program_class()) and identity.matches(own):
         return own
     if _HASHED_FIELDS in namespace:
@@ -236,6 +238,16 @@ def _describe_members(enum: type) -> object:
 
 
 def fill_class(class_: Any, members: dict[str, Any]) -> None:
+    """Restore a class from a pickle of version 11: later ones name `restore_members` instead.
+
+    Each `tx.swap` of 0.16.0 was partial, so an app's class gets the mark that keeps this rule.
+    """
+    if _IS_UNFILLED in vars(class_) and issubclass(class_, MainUtxo):
+        type.__setattr__(class_, PARTIAL_SWAPS_MARK, True)
+    restore_members(class_, members)
+
+
+def restore_members(class_: Any, members: dict[str, Any]) -> None:
     """Give a new class its members. A class of the program stays as it is."""
     if _IS_UNFILLED not in vars(class_):
         return

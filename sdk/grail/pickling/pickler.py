@@ -178,7 +178,7 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         identity = classes.identify_class(enum)
         may_share = identity.summary is None or not self._bindings
         arguments = enum.__bases__, values, identity, may_share
-        return classes.make_enum, arguments, members, None, None, classes.fill_class
+        return classes.make_enum, arguments, members, None, None, classes.restore_members
 
     def _reduce_class(self, class_: Any) -> tuple[Any, ...]:
         members = classes.select_members(class_, self._read_members(class_))
@@ -209,7 +209,7 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             namespace,
             classes.identify_class(class_) if may_share else None,
         )
-        return classes.make_class, arguments, members, None, None, classes.fill_class
+        return classes.make_class, arguments, members, None, None, classes.restore_members
 
 
 def set_attributes(instance: object, attributes: Mapping[str, object]) -> None:

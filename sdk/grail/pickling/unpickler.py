@@ -205,7 +205,7 @@ def _fill_class(class_: type, state: tuple[dict[str, Any], object]) -> None:
         members["__annotations__"] = members.pop("__annotations_cache__")
     elif "_fields" in members and (constructor := unwrap_function(members.get("__new__"))):
         members.setdefault("__annotations__", constructor.__annotations__)
-    classes.fill_class(class_, members)
+    classes.restore_members(class_, members)
 
 
 class _Discarded:
