@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from grail.client.guards.total_limits import assume_cause
 from grail.client.guards.trade_limits import CAUSE_OTHERS_FASTER, CAUSE_PRICE_MOVED, Quoted
 from grail.payments.block_state import get_output_charms
 from grail.payments.session import Session
@@ -15,6 +16,8 @@ _CAUSE_UNDONE = "an earlier call of the app was reverted or replaced"
 
 def find_cause(session: Session, expected: Quoted, now: Quoted) -> str:
     """Say why `now` may differ from `expected`, for the start of an error's message."""
+    if not expected.pools:  # as for a route's quote, which names no UTXO
+        return assume_cause(expected, now)
     if expected.sender != now.sender:
         return "the preview was made for another wallet"
     if expected.prices != now.prices:

@@ -55,6 +55,11 @@ AT_LEAST_HINT = "nothing was sent: lower at_least=, or wait for a better price"
 _LARGE_STEP_HINT = f"give together a limit: at_least= or --at-least, or {ACCEPT_LOSS_HINT}"
 
 
+def assume_cause(expected: Quoted, current: Quoted) -> str:
+    """A `FindCause` that knows only the two quotes."""
+    return CAUSE_OTHERS_FASTER if expected.prices == current.prices else CAUSE_PRICE_MOVED
+
+
 def collect_accepted_risks(limits: TotalLimits, previews: Iterable[Quoted | None]) -> AcceptedRisks:
     """Return the risks that the block's own preview has shown, or those of its steps."""
     shown = [risk for quote in (limits.previewed, *previews) if quote for risk in quote.risks]
@@ -103,6 +108,14 @@ def sum_quotes(steps: Sequence[tuple[str, Quoted]]) -> Quoted:
         denominations=steps[-1][1].denominations,
         prices=tuple(value for _, quoted in steps for value in quoted.prices),
     )
+
+
+class PreviewedStep(NamedTuple):
+    """A step that the user has passed as a preview: its name, that preview, and its result now."""
+
+    label: str
+    shown: Quoted
+    current: Quoted
 
 
 class MinimumOutput(NamedTuple):
@@ -269,21 +282,19 @@ class TotalLimits:
         *,
         in_full: bool = False,
         advice: str = CALL_AGAIN_HINT,
-        find_cause: FindCause | None = None,
+        find_cause: FindCause = assume_cause,
     ) -> None:
         """Raise `Refused` (StaleTip) if `current` is over `slippage` worse than `expected`.
 
         `in_full` also compares what others get, and the fields of coins. The hint begins with
-        `advice`. With `find_cause`, the error says who has changed the result.
+        `advice`. `find_cause` says who has changed the result.
         """
         exempt_keys = set() if self.both else {(SENDER, token) for token in self.at_least}
         expected, current = (
             replace(quote, own={key: n for key, n in quote.own.items() if key not in exempt_keys})
             for quote in (expected, current)
         )
-        cause = CAUSE_OTHERS_FASTER if expected.prices == current.prices else CAUSE_PRICE_MOVED
-        if find_cause and expected.pools:
-            cause = find_cause(expected, current)
+        cause = find_cause(expected, current)
         check = partial(
             expected.check_all if in_full else expected.check, current, label, cause=cause
         )
@@ -297,13 +308,10 @@ class TotalLimits:
         self,
         current: Quoted,
         label: str,
-        steps: Iterable[tuple[str, Quoted, Quoted]] = (),
-        find_cause: FindCause | None = None,
+        steps: Iterable[PreviewedStep] = (),
+        find_cause: FindCause = assume_cause,
     ) -> None:
-        """Raise `Refused` (StaleTip) if the sum `current` is worse than the user was shown.
-
-        `steps` has the name, the preview and the present result of each step that was a preview.
-        """
+        """Raise `Refused` (StaleTip) if the sum `current` is worse than the user was shown."""
         slippage = self.slippage or 0
         expected = self.expected or current
         # The default slippage must not stop the cancellation of an order that is being filled.

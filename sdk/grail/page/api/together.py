@@ -49,7 +49,6 @@ from grail.page.api.values import (
     to_json_value,
 )
 from grail.payments.balance_change import SATS
-from grail.payments.recovery import has_paid
 from grail.protocol.charms.stage_format import MAX_ACTIONS
 from grail.user_input.basis_points import PER_WHOLE
 from grail.user_input.quantities import SLIPPAGE
@@ -263,8 +262,8 @@ async def send_together(call: ApiCall, body: StepsRequest) -> StepsReceipt:
         )
         if saved.quoted is not None:
             block._hold_to(saved.quoted, saved.limits)  # noqa: SLF001 -- see `_get_previewed`
-        elif body.accept_warnings and not has_paid(call.session, wallet.script, call.once):
-            await block.preview()
+        elif body.accept_warnings:
+            block._accept_risks()  # noqa: SLF001 -- in Python, a preview does this
         with report_unaccepted_risks():
             receipt = await block.send()
     api_receipt = await to_api_receipt(wallet, receipt, in_btc=body.in_btc)

@@ -14,6 +14,7 @@ from grail.apps.pool.rules import DEFAULT_FEE, Pool
 from grail.client.arguments.call_options import SendOptions
 from grail.client.exchanges.paths import build_hops
 from grail.client.exchanges.swap_order import read_swap_order
+from grail.client.guards.build_guards import Build, check_build
 from grail.client.guards.repeats import check_repeated_swap
 from grail.client.together.block import AtLeast, read_total_limits
 from grail.client.together.checks import check_path_fits_one_swap
@@ -124,7 +125,8 @@ class PoolCalls(LiquidityCalls):
                     order.make_expected_result(route_quote, names)
                     for route_quote in (order.shown, quote)
                 )
-                order.make_limits(FeeLimit(None), expected).check_against_previews(actual, "swap")
+                build = Build(label="swap", labels=world.labels, quote=actual)
+                check_build(build, order.make_limits(FeeLimit(None), expected))
             if order.is_max:
                 warn_of_untaken(self, order.size - quote.paid, order.give.fe)
             plans = [

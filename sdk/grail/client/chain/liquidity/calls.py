@@ -17,12 +17,13 @@ from grail.calls.open_payments import tracks_payments
 from grail.client.app_results import AppReceipt
 from grail.client.arguments.app_arguments import Arguments
 from grail.client.arguments.call_options import SendOptions
-from grail.client.async_app import JUST_MOVED, ActionOperation, AsyncDeployedApp
+from grail.client.async_app import ActionOperation, AsyncDeployedApp
 from grail.client.chain.apps import related_apps
 from grail.client.chain.exchanges.known_classes import attach_known_class, record_handle_classes
 from grail.client.chain.exchanges.markets import find_exchange
 from grail.client.chain.liquidity.providers import read_provider
 from grail.client.chain.max_amount.whole_balance import QUOTE_INTENT, WholeBalance
+from grail.client.guards.build_guards import JUST_MOVED
 from grail.client.guards.first_quote import FirstQuoteLimit, check_action
 from grail.client.guards.trade_limits import NEXT_BLOCK_HINT, Quoted
 from grail.client.liquidity.arguments import (
