@@ -70,11 +70,16 @@ class Truth:
         return NO if self else YES
 
     def __and__(self, other: object) -> Truth:
-        right = to_condition(other)
+        right = _to_bit_operand(other)
         return right if self else self
 
     def __or__(self, other: object) -> Truth:
-        return YES if to_condition(other) or self else NO
+        return YES if _to_bit_operand(other) or self else NO
+
+    def __xor__(self, other: object) -> Any:
+        if type(other) is not Truth and not is_inspecting():
+            values.check_operand_of_condition(other)
+        return self != other
 
     def __ne__(self, other: object) -> Any:
         if not isinstance(other, Truth | bool) and is_inspecting():
@@ -86,8 +91,7 @@ class Truth:
 
     __rand__ = __and__
     __ror__ = __or__
-    __xor__ = __ne__
-    __rxor__ = __ne__
+    __rxor__ = __xor__
     __hash__ = __int__
     __index__ = __int__
 
@@ -103,6 +107,14 @@ def to_condition(value: object) -> Truth:
     if type(value) is not bool:
         values.as_condition(value)  # raises
     return YES if value else NO
+
+
+def _to_bit_operand(value: object) -> Truth:
+    """As `to_condition`, for the other operand of a condition's `&` or `|`."""
+    if type(value) is Truth:
+        return value
+    values.check_operand_of_condition(value)
+    return to_condition(value)
 
 
 def require_condition(holds: object, message: str) -> None:
@@ -352,7 +364,9 @@ def _apply_arithmetic(op: Callable[[Any, Any], Any], left: Any, right: Any) -> A
         return op(_unwrap_number(left), _unwrap_number(right))
     if kinds in _UNSIGNED_TYPE_PAIRS and type(right) is Quotient:
         return op(finalize_number(left), finalize_number(right))  # `Unsigned` has shortcuts
-    if (Truth in kinds or bool in kinds) and op not in _BITWISE:
+    if Truth in kinds or bool in kinds:
+        if op in _BITWISE:
+            values.reject_condition_beside_number()
         left, right = (int(n) if type(n) in (Truth, bool) else n for n in (left, right))
         if op not in _DIVISIONS or type(right) is not int or right:
             return op(left, right)
