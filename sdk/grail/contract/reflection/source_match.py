@@ -13,6 +13,7 @@ import textwrap
 import warnings
 from collections.abc import Iterator
 from contextlib import suppress
+from copy import copy, deepcopy
 from functools import lru_cache
 from types import CodeType
 from typing import Any, NamedTuple
@@ -208,6 +209,43 @@ def parse_module(text: str, code: CodeType) -> ast.Module:
         elif isinstance(node, ast.FunctionDef):
             node.name = renamed.get(node.name, node.name)
     return module
+
+
+def parse_around_line(text: str, line: int, code: CodeType) -> ast.Module:
+    """As `parse_module`, but with only what decides the bytecode of the function at this line.
+
+    That is the statements around the function, and the module's imports: Python calls an attribute
+    of an imported name with other instructions. The caller may change the function's tree.
+    """
+    if "marimo" in sys.modules:
+        return parse_module(text, code)
+    module = parse_text(text)
+    return ast.Module([*_list_imports(module), *_copy_statements_at(module.body, line)], [])
+
+
+@lru_cache(32)
+def _list_imports(module: ast.Module) -> list[ast.stmt]:
+    """Return the imports of a module's own scope, also those in an `if` or a `try`."""
+    nodes: list[ast.AST] = [*module.body]
+    for node in nodes:  # the list grows meanwhile
+        if not isinstance(node, (*_FUNCTION_NODES, ast.ClassDef, ast.expr)):
+            nodes += ast.iter_child_nodes(node)
+    return [node for node in nodes if isinstance(node, ast.Import | ast.ImportFrom)]
+
+
+def _copy_statements_at(body: list[ast.stmt], line: int) -> list[ast.stmt]:
+    """Copy the statements that span a line. A class keeps only the members that span it too."""
+    copies: list[ast.stmt] = []
+    for statement in body:
+        if not _may_span(statement, line):
+            continue
+        if isinstance(statement, ast.ClassDef):
+            class_copy = copy(statement)
+            class_copy.body = _copy_statements_at(statement.body, line)
+            copies.append(class_copy)
+        else:
+            copies.append(deepcopy(statement))
+    return copies
 
 
 def compile_module(module: ast.Module, like: CodeType) -> CodeType:

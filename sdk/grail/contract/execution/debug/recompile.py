@@ -18,7 +18,7 @@ from grail.contract.reflection.source_match import (
     get_first_line,
     is_rewritten_by_pytest,
     match_source,
-    parse_module,
+    parse_around_line,
     rewrite_asserts,
 )
 
@@ -64,8 +64,10 @@ def recompile_function(
         return None
     try:
         with warnings.catch_warnings(action="ignore"):  # Python has warned of this text before
-            module = parse_module(text, code)
-            node = find_definition(module, verified.relocated or code)
+            # Compiling the whole file for each of its functions would take quadratic time.
+            located = verified.relocated or code
+            module = parse_around_line(text, located.co_firstlineno, code)
+            node = find_definition(module, located)
             if not isinstance(node, ast.FunctionDef):
                 return None
             transform(node)
