@@ -274,3 +274,25 @@ def test_the_hash_covers_an_indirect_dependency(load, setup, expression):
 )
 def test_nothing_is_cached_if_a_dependency_is_unknown(load, setup, expression):
     assert open_method_cache(load_with_limit(load, setup, expression)) is None
+
+
+WITH_EXCHANGE = "    total: U64 = 0\n", "    total: U64 = 0\n    exchange: grail.Exchange\n"
+
+
+def test_a_class_with_an_exchange_checks_only_the_edited_method(load):
+    check_class(load(WITH_EXCHANGE))
+    with spy(same_meaning, "run_on_circuits") as samples:
+        check_class(load(WITH_EXCHANGE, ("n, 1)", "n, 17)")))
+    assert {call.args[1].name for call in samples.mock_calls} == {"add"}
+    with pytest.raises(InvalidInput):
+        check_class(load(WITH_EXCHANGE, ERRORS_WITH_SAME_TRACE[0]))
+
+
+@pytest.mark.parametrize("bases", ["grail.Interface", "grail.Exchange", "grail.PooledApp"])
+def test_nothing_is_cached_for_a_class_that_names_an_authors_app_or_interface(load, bases):
+    other = f"class Other({bases}):\n    @action\n    def poke(self, tx) -> None: ...\n"
+    app = load(
+        ("RULES = Rules()\n", f"RULES = Rules()\n{other}"),
+        ("    total: U64 = 0\n", "    total: U64 = 0\n    other: Other\n"),
+    )
+    assert open_method_cache(app) is None
