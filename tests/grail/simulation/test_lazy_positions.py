@@ -202,3 +202,58 @@ def test_kept_positions_do_not_keep_the_history_in_memory():
     gc.collect()
     assert log() is None
     assert tickets[-1].above_five == 3
+
+
+class Rates(grail.PooledApp):
+    apps_may_read = True
+
+    rate: U64 = 2
+    extras: Map[U64, U64] = Map(capacity=7)
+
+    @action
+    def raise_rates(self, _):
+        self.rate += 1
+        self.extras[0] += 100
+
+
+class RatedTickets(Tickets):
+    rates: Rates
+
+    def worth(self, ticket: Tickets.Ticket) -> U64:
+        return ticket.size * self.rates.rate + self.rates.extras[0] + self.ticks
+
+
+def test_positions_keep_the_moment_of_another_app_through_calls_cheats_and_undos():
+    sim, alice, _ = deploy_tickets()
+    rates = alice.deploy(Rates())
+    app = alice.deploy(RatedTickets(gold="GOLD", rates=rates))
+    alice.use(app.buy(3))
+    moments = []
+
+    def keep_moment():
+        moments.append((list_tickets(app)[0], read_eagerly(sim, app)[0].worth))
+
+    keep_moment()
+    alice.use(rates.raise_rates())
+    keep_moment()
+    with sim.undo():
+        sim.set(rates, rate=50, extras={0: 7})
+        keep_moment()
+    alice.use(rates.raise_rates())
+
+    expected = [worth for _, worth in moments]
+    assert len(set(expected)) == 3
+    assert [ticket.worth for ticket, _ in moments] == expected
+
+
+class TradingTickets(Tickets):
+    exchange: grail.Exchange = grail.NOBODY
+
+
+def test_an_app_with_an_exchange_runs_before_once_and_only_the_view_that_is_read():
+    sim, _, app = deploy_tickets(TradingTickets)
+    with patch.object(PlainApp, "run", autospec=True, side_effect=PlainApp.run) as run:
+        tickets = list_tickets(app)
+        assert tickets[1].above_five == 4
+    assert [call.args[1] for call in run.call_args_list] == [STATE, "above_five"]
+    assert app.positions == read_eagerly(sim, app)

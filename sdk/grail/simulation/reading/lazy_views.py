@@ -17,7 +17,7 @@ from grail.contract.execution.plain.maps import get_map_writes
 from grail.contract.execution.plain.refusal import Refusal
 from grail.contract.execution.plain.stored import Snapshot
 from grail.errors import InvalidInput
-from grail.simulation.engine.other_apps import build_call_context
+from grail.simulation.engine.other_apps import build_frozen_context
 from grail.simulation.engine.world import AppState, Position, World
 from grail.simulation.engine.written_amounts import list_token_field_indexes
 from grail.simulation.reading.views import ViewRunner, Views
@@ -71,10 +71,7 @@ class StateViews(Views):
     def view_positions_lazily(
         self, world: World, state: AppState, positions: Sequence[Position]
     ) -> Positions:
-        """As `view_positions`, but a view method runs when its result is first read.
-
-        The app must not use other apps, because the snapshot omits their states.
-        """
+        """As `view_positions`, but a view method runs when its result is first read."""
         has_methods = any(self.position_methods[position.coin.kind] for position in positions)
         run_view = _make_view_runner(world, state, run_before=has_methods)
         return Positions(
@@ -100,7 +97,7 @@ class StateViews(Views):
 def _make_view_runner(world: World, state: AppState, *, run_before: bool) -> ViewRunner:
     """Take a snapshot for view methods. With `run_before`, they share one run of `before`."""
     plain = state.app.plain
-    run = partial(plain.run, height=world.height, around=build_call_context(world, state))
+    run = partial(plain.run, height=world.height, around=build_frozen_context(world, state))
     if run_before and plain.has_before and plain.can_skip_before:
         with suppress(Refusal):  # each view then meets the rejection itself
             tx = run(STATE, state.pool, (), state.maps)

@@ -12,11 +12,10 @@ from grail.client.metrics.moments import (
     Moment,
     read_call_prices,
 )
-from grail.contract.execution.plain.around import CallContext
 from grail.contract.execution.plain.maps import get_map_reads, get_map_writes
 from grail.contract.execution.plain.stored import Snapshot
 from grail.simulation.engine.arguments import SimulatedReader
-from grail.simulation.engine.other_apps import build_call_context
+from grail.simulation.engine.other_apps import build_frozen_context
 from grail.simulation.engine.plans import Plan
 from grail.simulation.engine.world import AppState
 
@@ -26,15 +25,6 @@ def make_evaluator(reader: SimulatedReader, state: AppState) -> Evaluator:
     program = state.app.metric_program
     specs = program.read_specs(state.app.outline)
     return Evaluator(reader, state.share_token, specs, program.run)
-
-
-def freeze_context(context: CallContext) -> CallContext:
-    """Return a context that later calls do not change."""
-    apps = {
-        field: app._replace(maps=list(map(Snapshot, app.maps)), around=freeze_context(app.around))
-        for field, app in context.apps.items()
-    }
-    return context._replace(apps=apps, resolver=None)
 
 
 def capture_changes(plan: Plan) -> LazyChanges:
@@ -48,7 +38,7 @@ def capture_changes(plan: Plan) -> LazyChanges:
     method = state.app.outline.get_method(plan.name)
     prices = read_call_prices(reader.prices, method, arguments.__getitem__)
     changes_other_apps = plan.called or tx.collected
-    context = None if changes_other_apps else freeze_context(build_call_context(world, state))
+    context = None if changes_other_apps else build_frozen_context(world, state)
     maps_before, maps_after = _snapshot_maps(plan)
     shares_before = _count_shares_before(plan)
     shares_after = shares_before + plan.shares_gained

@@ -23,11 +23,11 @@ from grail.contract.execution.plain.coins import Coin
 from grail.contract.execution.plain.stored import Snapshot
 from grail.simulation.engine.arguments import SimulatedReader, find_coin_key
 from grail.simulation.engine.coin_log import CoinLogEntry
-from grail.simulation.engine.other_apps import build_call_context
+from grail.simulation.engine.other_apps import build_frozen_context
 from grail.simulation.engine.world import AppState, Deployed, World
 from grail.simulation.reading.history import read_logged_call
 from grail.simulation.reading.liquidity import read_provider
-from grail.simulation.reading.metric_changes import freeze_context, make_evaluator
+from grail.simulation.reading.metric_changes import make_evaluator
 from grail.simulation.reading.views import Views
 
 
@@ -50,7 +50,7 @@ class SimulatedSource(MetricSource):
         state = self._state
         prices = read_prices(self.reader.prices)
         maps = list(map(Snapshot, state.maps))
-        context = freeze_context(build_call_context(self._world, state))
+        context = build_frozen_context(self._world, state)
         return Moment(self._world.height, NOW, state.pool, (), prices, maps, context)
 
     def list_coins(self) -> list[Coin]:

@@ -11,7 +11,6 @@ from grail.contract.datatypes.abi.scalars import Digest
 from grail.contract.datatypes.maps.hash_encoding import Preimage
 from grail.contract.datatypes.maps.hashes import Note
 from grail.contract.datatypes.maps.journal import ID_BITS
-from grail.contract.datatypes.signed.keys import is_valid_signature
 from grail.contract.datatypes.values import BIAS, NOBODY
 from grail.contract.execution.plain.ids import (
     PlainAppId,
@@ -66,7 +65,8 @@ class PlainPrice(Price):
     def check_signature(self, key: int, token: int) -> None:
         """Raise `Refusal` unless this key has signed the price for this token and this app."""
         parts = self.parts
-        scope = (token, *get_plain_call().scope)
+        tx = get_plain_call()
+        scope = (token, *tx.scope)
         messages = [poseidon([value, parts["at"], *scope]) for value in self.values_signed]
         if isinstance(self, AgreedPrice):
             keys = [(parts[f"x{i}"], parts[f"y{i}"]) for i in (1, 2, 3)]
@@ -82,8 +82,9 @@ class PlainPrice(Price):
             raise Refusal(WRONG_ORACLE)
         if len(signatures) > 1 and not (parts["first"] or parts["last"]):
             raise Refusal("one oracle signed twice")
+        app = tx.inputs[0]
         for public_key, message, n in signatures:
-            if not is_valid_signature(
+            if not app.is_price_signature(
                 message, *public_key, parts[f"rx{n}"], parts[f"ry{n}"], parts[f"s{n}"]
             ):
                 raise Refusal(WRONG_SCOPE)
