@@ -1,17 +1,25 @@
 """A lender without an oracle: it values gold at a day's average price in the gallery's Uniswap.
 
-The average is that of Uniswap's ExampleOracleSimple. Operators accept two heights, so a thief can
-make a false price count for one block at no risk. That is why the lender's price also rises by at
-most a quarter in a day. An average of over two days may hide a crash, so after such a gap the
-lender waits for a new day's average. For interest, see lending_market.py.
+Operators accept two heights, so a thief can make a false price count for one block at no risk. One
+block can raise the arithmetic mean without a limit, but hardly lower it. For the harmonic mean, the
+opposite holds. So the lender lends at the harmonic mean, and liquidates at the arithmetic one: a
+false block can delay a loan or a liquidation, but it cannot cause one. To shorten such a delay, the
+liquidation price rises by at most a quarter in a day.
+
+The two sums are those of Uniswap's ExampleOracleSimple. An average of over two days may hide a
+crash, so after such a gap the lender waits for a new day's average. For interest, see
+lending_market.py.
 """
 
 from typing import Annotated
 
-from uniswap_v2 import ONE, WRAP, Pair
-
 import grail
 from grail import U64, U128, Call, Guarded, Owner, Step, Token, action, invariant
+
+if not __package__:  # a copy of this file uses the pair in its folder
+    from uniswap_v2 import ONE, WRAP, Pair
+else:
+    from grail.examples.apps.uniswap_v2 import ONE, WRAP, Pair  # type: ignore[import-not-found, no-redef]
 
 DAY = 144
 
@@ -26,8 +34,10 @@ class Lender(grail.PooledApp):
     usd: Token
     pair: Pair
     owner: Owner
-    price: U128  # of gold in dollars, times `ONE`; the deployer's only limits the first average
+    price: U128  # for loans, in dollars times `ONE`; the deployer's only limits the first average
+    liquidation_price: U128 = 0
     price_sum: U128 = 0  # the pair's `price_sum0` at the last update
+    inverse_sum: U128 = 0  # and its `price_sum1`
     updated: U64 = 0  # the height of the last update
     update_by: U64 = 0  # the last height at which an update takes an average
     fresh_until: U64 = 0  # the last height at which `price` is recent enough for a loan
@@ -42,24 +52,33 @@ class Lender(grail.PooledApp):
     def start(self, tx: Call, amount: Dollars, min_debt: Dollars = 0) -> None:
         """The deployer provides the dollars. `min_debt` should be worth a liquidation's fee."""
         self.min_debt = min_debt
+        self.liquidation_price = self.price
         tx.pay_in(self.usd, amount)
 
     def value(self, gold: Gold) -> U128:
-        """What this gold is worth in dollars."""
+        """What this gold is worth in dollars, as the pledge of a new loan."""
         return gold * self.price // ONE
 
     @action
     def update(self, tx: Call) -> None:
-        """Take the pair's average price since the last update. Anybody may, once a day."""
+        """Take the pair's average prices since the last update. Anybody may, once a day."""
         is_right = (self.pair.token0, self.pair.token1) == (self.gold, self.usd)
         tx.require(is_right, "the pair does not price gold in dollars")
         blocks = tx.height - self.updated
         if tx.height <= self.update_by:  # else the update only begins a new day
             tx.require(blocks >= DAY, "the last update is less than a day old")
-            average = self.pair.average_price(self.price_sum, blocks)
-            self.price = min(average, self.price + self.price // 4 + 1)
+            arithmetic_mean = self.pair.average_price(self.price_sum, blocks)
+            inverse_mean = (self.pair.price_sum1 + WRAP - self.inverse_sum) % WRAP // blocks
+            harmonic_mean = ONE * ONE // max(inverse_mean, 2)  # with 1, it would not fit a U128
+
+            limit = self.liquidation_price + self.liquidation_price // 4 + 1
+            self.liquidation_price = min(arithmetic_mean, limit)
+            self.price = min(harmonic_mean, self.liquidation_price)  # so a new loan is safe
             self.fresh_until = tx.height + 2 * DAY
-        self.price_sum, self.updated = self.pair.price_sum0, tx.height
+
+        self.price_sum = self.pair.price_sum0
+        self.inverse_sum = self.pair.price_sum1
+        self.updated = tx.height
         self.update_by = tx.height + 2 * DAY
 
     @action
@@ -74,7 +93,8 @@ class Lender(grail.PooledApp):
     @action
     def repay(self, tx: Call, loan: Loan) -> None:
         """Pay a debt and get its gold. Anybody may, once it is 3/4 of the gold's worth."""
-        is_unsafe = 4 * loan.debt >= 3 * self.value(loan.holds(self.gold))
+        worth = loan.holds(self.gold) * self.liquidation_price // ONE
+        is_unsafe = 4 * loan.debt >= 3 * worth
         tx.require((tx.sender == loan.borrower) | is_unsafe, "this is somebody else's safe loan")
         tx.pay_in(self.usd, loan.debt)
         tx.close(loan)
@@ -87,20 +107,32 @@ class Lender(grail.PooledApp):
 
     @invariant
     def the_price_is_an_average(self, step: Step) -> bool:
-        """An update takes the average of one to two days, and at most a quarter more."""
+        """An update takes both means of one to two days, and at most a quarter more."""
         was, pair = step.before, self.pair
         if step.action != "update":
             return True
-        blocks, price, until = step.height - was.updated, was.price, was.fresh_until
+
+        blocks = step.height - was.updated
+        price, liquidation_price, until = was.price, was.liquidation_price, was.fresh_until
         if was.updated and blocks <= 2 * DAY:
-            average = (pair.price_sum0 - was.price_sum) % WRAP // max(blocks, 1)
-            price, until = min(average, price * 5 // 4 + 1), step.height + 2 * DAY
+            mean = (pair.price_sum0 - was.price_sum) % WRAP // max(blocks, 1)
+            inverse_mean = (pair.price_sum1 - was.inverse_sum) % WRAP // max(blocks, 1)
+            liquidation_price = min(mean, liquidation_price * 5 // 4 + 1)
+            price = min(ONE * ONE // max(inverse_mean, 2), liquidation_price)
+            until = step.height + 2 * DAY
+
         return (
             (pair.token0, pair.token1) == (self.gold, self.usd)
             and (blocks >= DAY or not was.updated)
-            and (self.price, self.price_sum, self.updated) == (price, pair.price_sum0, step.height)
-            and self.fresh_until == until
+            and (self.price, self.liquidation_price) == (price, liquidation_price)
+            and (self.price_sum, self.inverse_sum) == (pair.price_sum0, pair.price_sum1)
+            and (self.updated, self.fresh_until) == (step.height, until)
         )
+
+    @invariant
+    def new_loans_are_safe(self, _: Step) -> bool:
+        """Gold never counts for more in a loan than in a liquidation."""
+        return self.price <= self.liquidation_price
 
     @invariant
     def loans_are_covered(self, step: Step) -> bool:
@@ -120,7 +152,7 @@ class Lender(grail.PooledApp):
             self.holds(self.usd) == step.before.holds(self.usd) + loan.debt
             and (
                 step.sender == loan.borrower
-                or 4 * loan.debt >= 3 * (loan.holds(self.gold) * self.price // ONE)
+                or 4 * loan.debt >= 3 * (loan.holds(self.gold) * self.liquidation_price // ONE)
             )
             for loan in step.closed(self.Loan)
         ] == [True]

@@ -7,10 +7,13 @@ first keeper and hands it over, as with Uniswap's `setFeeToSetter`.
 
 from typing import Annotated
 
-from uniswap_v2 import Pair
-
 import grail
 from grail import NOBODY, U64, Call, Guarded, Owner, Step, action, invariant
+
+if not __package__:  # a copy of this file uses the pair in its folder
+    from uniswap_v2 import Pair
+else:
+    from grail.examples.apps.uniswap_v2 import Pair  # type: ignore[import-not-found, no-redef]
 
 Blocks = Annotated[U64, grail.AmountOf(None)]
 

@@ -7,10 +7,13 @@ limits decide how bad a trade the fund accepts.
 
 from typing import Annotated
 
-from uniswap_v2 import Pair
-
 import grail
 from grail import U64, Call, Owner, Step, Token, action, invariant
+
+if not __package__:  # a copy of this file uses the pair in its folder
+    from uniswap_v2 import Pair
+else:
+    from grail.examples.apps.uniswap_v2 import Pair  # type: ignore[import-not-found, no-redef]
 
 Dollars = Annotated[U64, grail.AmountOf("usd")]
 Gold = Annotated[U64, grail.AmountOf("gold")]

@@ -6,10 +6,13 @@ created with its first liquidity, and its creator gets the shares. He also sets 
 
 from typing import Annotated
 
-from uniswap_v2 import Pair
-
 import grail
 from grail import U64, Call, Map, Owner, Step, Token, action, invariant
+
+if not __package__:  # a copy of this file uses the pair in its folder
+    from uniswap_v2 import Pair
+else:
+    from grail.examples.apps.uniswap_v2 import Pair  # type: ignore[import-not-found, no-redef]
 
 AmountA = Annotated[U64, grail.AmountOf("a")]
 AmountB = Annotated[U64, grail.AmountOf("b")]
