@@ -272,3 +272,29 @@ def test_both_networks_suggest_allow_zero_for_a_payout_of_zero(alice, net):
         with pytest.raises(Unsatisfied) as caught:
             wallet.use(payer.collect())
         assert "allow_zero=True" in caught.value.hint
+
+
+class Bet(PooledApp):
+    yes: Token = grail.OwnToken()
+    opened_at: U64 = 0
+
+    def start(self, tx):
+        self.opened_at = tx.height
+
+    @action
+    def buy(self, tx, sats: U64):
+        tx.pay_in(SATS, sats)
+        tx.mint(sats, token=self.yes)
+
+
+@pytest.mark.parametrize("does_network_mine", [False, True])
+def test_a_deploy_with_own_tokens_replays_under_the_other_automine(does_network_mine):
+    sim = grail.simulate(automine=not does_network_mine)
+    alice = sim.wallet("alice")
+    bet = alice.deploy(Bet, name="BET")
+    sim.mine()
+    alice.use(bet.buy(4_000))
+
+    with grail.local(1, 1, automine=does_network_mine, proofs=False) as net:
+        [receipt] = sim.replay(net).receipts
+    assert receipt.gets["BET.yes"] == 4_000

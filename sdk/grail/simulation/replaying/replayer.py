@@ -303,9 +303,13 @@ class Replayer:
         if minted and not self._world.automine:
             self._net.mine()  # minted units can be spent at once
 
-    def _mine_to_height(self, height: int) -> None:
-        """Mine up to a height of the simulation. A network that is past it keeps its lead."""
-        while (missing_blocks := height + self._height_offsets[-1] - self._net.height) > 0:
+    def _mine_to_height(self, height: int, own_blocks: int = 0) -> None:
+        """Mine up to a height of the simulation. A network that is past it keeps its lead.
+
+        The step itself mines the last `own_blocks`, before its main transaction.
+        """
+        start = height - own_blocks
+        while (missing_blocks := start + self._height_offsets[-1] - self._net.height) > 0:
             self._net.travel(min(missing_blocks, MAX_BLOCKS_PER_CALL))
         if missing_blocks:
             self._height_offsets.append(self._height_offsets[-1] - missing_blocks)
@@ -500,6 +504,14 @@ class Replayer:
 
     # ---- apps
 
+    def _count_blocks_before_deploy(self, state: AppState) -> int:
+        """Return how many blocks the network mines for the transactions that prepare a deploy.
+
+        With `automine`, these are one for each own token, and one for the coin of the app's id.
+        """
+        own_token_count = len(list_own_token_fields(state.app.outline.apps))
+        return own_token_count + 1 if own_token_count and self._net.session.automine else 0
+
     def _replay_deploy(
         self,
         state: AppState,
@@ -509,9 +521,7 @@ class Replayer:
     ) -> None:
         row = read_logged_call(state, 0)
         plain = state.app.plain
-        self._mine_to_height(
-            row.height - count_blocks_before_deploy(state.app.outline, self._world)
-        )
+        self._mine_to_height(row.height, self._count_blocks_before_deploy(state))
         parameters = state.app.outline.get_method(DEPLOY).parameters
         main_kind = plain.main_kind
         initial_values = {
@@ -887,9 +897,13 @@ class TwinReplayer(Replayer):
         super().__init__(world, simulate(automine=world.automine, funds=MAX_MONEY), left_out)
         self._planned_heights = iter(heights or ())
 
-    def _mine_to_height(self, height: int) -> None:
-        self._net.world.height, ahead = next(self._planned_heights, (height, 0))
+    def _mine_to_height(self, height: int, own_blocks: int = 0) -> None:
+        planned_height, ahead = next(self._planned_heights, (height, 0))
+        self._net.world.height = planned_height - own_blocks
         self._height_offsets = [ahead]
+
+    def _count_blocks_before_deploy(self, state: AppState) -> int:
+        return count_blocks_before_deploy(state.app.outline, self._net.world)
 
     def _send_with_retry(self, send: Callable[[], Any]) -> Any:
         return send()
