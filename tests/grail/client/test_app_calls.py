@@ -128,3 +128,33 @@ def test_an_asynchronous_wallet_deploys_and_uses_an_app(played) -> None:
         net.mine()
         net.portal.call(alice.inner.use, shop.action("add")(7, bob))
         assert net.portal.call(shop.state).total == 7
+
+
+class Bank(PooledApp):
+    deposits: grail.Map[Owner, U64] = grail.Map(capacity=7)
+    members: grail.Set[Owner] = grail.Set(capacity=7)
+    limits: list[U64] = [0] * 2
+
+    @action
+    def join(self, tx: Call) -> None:
+        self.members.add(tx.sender)
+        self.deposits[tx.sender] += self.limits[0]
+
+
+class FilledBank(Bank):
+    deposits: grail.Map[Owner, U64] = grail.Map(..., capacity=7)
+    members: grail.Set[Owner] = grail.Set(..., capacity=7)
+    limits: list[U64] = [...] * 2
+
+
+def test_a_deploy_says_how_to_fill_a_collection_that_the_class_has_set() -> None:
+    alice = grail.simulate().wallet("alice")
+    values = {"deposits": {alice: 5}, "members": [alice], "limits": [1, 2]}
+    for name, default in ("deposits", "Map(...)"), ("members", "Set(...)"), ("limits", "[...] * 2"):
+        with pytest.raises(InvalidInput, match=f"{name} has its value in the class") as caught:
+            alice.deploy(Bank, **{name: values[name]})
+        assert default in caught.value.hint
+
+    state = alice.deploy(FilledBank, **values).state
+    assert (state.deposits[alice], list(state.limits)) == (5, [1, 2])
+    assert alice in state.members

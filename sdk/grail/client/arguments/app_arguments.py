@@ -226,7 +226,7 @@ class ArgumentReader:
         unknown = [name for name in named if name not in names]
         if len(given) > len(names) or duplicates or missing or unknown:
             problems = [f"{name} is missing" for name in missing]
-            fields = dict(self._description.main_utxo.fields) if method.name == DEPLOY else {}
+            fields = _collect_field_names(self._description) if method.name == DEPLOY else set()
             problems += [
                 f"{name} " + ("has its value in the class" if name in fields else "is unknown")
                 for name in unknown
@@ -242,8 +242,8 @@ class ArgumentReader:
                 hint += f"; {price_hint}"
             if method.name == DEPLOY:
                 hint += _suggest_empty_maps(self._description, missing)
-            if fixed := ", ".join(name for name in unknown if name in fields):
-                hint += f". To choose {fixed} at the deploy, remove its default from the class"
+            fixed = [name for name in unknown if name in fields]
+            hint += _suggest_removing_defaults(self._description, fixed)
             error = InvalidInput(f"{method.name}: {', '.join(problems)}", hint=hint)
             if len(missing) == len(problems) and not price_hint:
                 error.with_code("missing_arguments", names=" ".join(missing))
@@ -470,6 +470,29 @@ def _to_coin_handle(value: object, kind: int) -> CoinHandle | None:
     if isinstance(handle, Integral) and not isinstance(handle, bool):
         return CoinHandle(kind, int(handle))
     return handle if isinstance(handle, CoinHandle) else None
+
+
+def _collect_field_names(description: Description) -> set[str]:
+    """Return the names that an app's class declares: of its fields, lists, maps and sets."""
+    main_utxo = description.main_utxo
+    maps = [shape.name for shape in description.maps]
+    return {*dict(main_utxo.fields), *filter(None, main_utxo.lists), *maps}
+
+
+def _suggest_removing_defaults(description: Description, fields: Sequence[str]) -> str:
+    """Return a sentence to append to a deploy's hint, if it got fields that the class has set."""
+    shapes = {shape.name: shape for shape in description.maps}
+    main_utxo = description.main_utxo
+    hint = ""
+    for name in fields:
+        if name in shapes:
+            advice = f"give it the default {'Set' if shapes[name].is_set else 'Map'}(...) in"
+        elif name in main_utxo.lists:
+            advice = f"give it the default [...] * {main_utxo.lists.count(name)} in"
+        else:
+            advice = "remove its default from"
+        hint += f". To choose {name} at the deploy, {advice} the class"
+    return hint
 
 
 def _suggest_empty_maps(description: Description, missing: Sequence[str]) -> str:
