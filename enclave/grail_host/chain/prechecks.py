@@ -20,8 +20,13 @@ from grail.bitcoin.sizes import KEY_PATH, vsize_with
 from grail.bitcoin.tx import Tx
 from grail.errors import Incorrect, InvalidInput, NodeError, Refused, RuleBroken
 from grail.node import cluster_limits, clusters
-from grail.node.cluster_limits import DEFAULT_UNCONFIRMED, MAX_CLUSTER_COUNT, MAX_CLUSTER_VSIZE
-from grail.node.node import NOT_FOUND, MempoolCluster, MempoolEntry, Node, UnspentOutput
+from grail.node.cluster_limits import (
+    DEFAULT_UNCONFIRMED,
+    MAX_CLUSTER_COUNT,
+    MAX_CLUSTER_VSIZE,
+    ClusterSize,
+)
+from grail.node.node import NOT_FOUND, MempoolEntry, Node, UnspentOutput
 from grail.protocol.charms.user_signatures import check_compressed
 from grail.protocol.requests.configuration import Configuration
 from grail.protocol.requests.evidence import SigningRequest
@@ -97,8 +102,7 @@ class Prechecks:
             if exc.rule != "InputSpent" or not await missed_parents.submit_ancestors(candidate.tx):
                 raise
             confirmed_parents = await self._check_inputs_unspent(candidate)
-        if cluster_limits.uses_clusters(self._max_unconfirmed):
-            await self._check_cluster_room(candidate, confirmed_parents)
+        await self._check_cluster_room(candidate, confirmed_parents)
         await self._check_fee(candidate, confirmed_parents)
 
     async def fetch_mempool_cluster(self, body: bytes) -> bytes:
@@ -180,9 +184,13 @@ class Prechecks:
         """Raise `Refused` if the cluster is full, or if the fee is too low for its last place."""
         tx = candidate.tx
         parents = {txin.outpoint.txid for txin in tx.inputs}.difference(confirmed_parents)
-        cluster = await self._fetch_joined_cluster(parents)
+        members = (await clusters.fetch_cluster(self._node, parents, candidate.ancestors)).values()
+        cluster = ClusterSize(len(members), sum(member.vsize for member in members))
+
         has_room = cluster_limits.has_room(cluster, candidate.vsize)
-        min_fee = cluster_limits.compute_last_place_fee(cluster, candidate.vsize)
+        min_fee = 0
+        if cluster_limits.is_last_place(cluster, candidate.vsize):
+            min_fee = sum(member.fee for member in members)
         if has_room and candidate.fee >= min_fee:
             return
         # The transaction itself, or the version that it replaces, may have its place already.
@@ -193,27 +201,12 @@ class Prechecks:
             cluster_limits.CLUSTER_FULL,
             "the cluster of unconfirmed transactions has no room for this one",
             got=f"{candidate.fee} sats for {candidate.vsize} vB, after "
-            f"{len(cluster.txids)} transactions of {cluster.vsize} vB",
+            f"{cluster.count} transactions of {cluster.vsize} vB",
             expected=f"at least {min_fee} sats for the last place"
             if has_room
             else f"at most {MAX_CLUSTER_COUNT} transactions and {MAX_CLUSTER_VSIZE} vB in all",
             hint="wait for a block",
         )
-
-    async def _fetch_joined_cluster(self, parents: Collection[Txid]) -> MempoolCluster:
-        """Return the union of these parents' clusters, or enough of it to show that it is full."""
-        cluster = MempoolCluster()
-        for parent in parents:
-            if len(cluster.txids) >= MAX_CLUSTER_COUNT:
-                break
-            if parent in cluster.txids:
-                continue
-            try:
-                cluster = cluster.join(await self._node.getmempoolcluster(parent))
-            except NodeError as exc:
-                if exc.code != NOT_FOUND:
-                    raise
-        return cluster
 
     async def _check_fee(self, candidate: RequestedTx, confirmed_parents: Collection[Txid]) -> None:
         min_fee = -((await self._node.getmempoolinfo()).least * candidate.vsize // -1_000)

@@ -378,7 +378,7 @@ async def join_network(
         async with contextlib.aclosing(Node(*login)) as node:
             chain = NodeChain(charter.policy.network.chain, charter.challenge)
             await check_node_requirements(node, chain, operator=False)
-            await check_cluster_support(node, charter.policy.max_unconfirmed, operator=False)
+            await check_cluster_support(node, charter.policy.max_unconfirmed)
         session = await open_chain_only_session(charter, *login, MemoryStore())
         await session.close()
         roster = get_active_roster(session)

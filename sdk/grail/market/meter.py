@@ -7,7 +7,12 @@ from typing import NamedTuple
 
 from grail.errors import ChainFull, InsufficientFunds
 from grail.market.sizes import estimate_call_vbytes, estimate_step_vbytes
-from grail.node.cluster_limits import DEFAULT_UNCONFIRMED, MAX_CLUSTER_VSIZE
+from grail.node.cluster_limits import (
+    DEFAULT_UNCONFIRMED,
+    MAX_CLUSTER_VSIZE,
+    ClusterSize,
+    is_last_place,
+)
 from grail.simulation.engine.changes import Effect, NewBalances
 from grail.simulation.engine.log import Row
 from grail.simulation.engine.plans import Plan
@@ -56,7 +61,7 @@ class Meter:
     def has_space(self, app: bytes, vbytes: int) -> bool:
         """Whether this block can take one more call of an app."""
         cluster = self._clusters.get(app)
-        return cluster is None or _fits(cluster.transactions + 1, cluster.vbytes + vbytes)
+        return cluster is None or _fits(cluster.transactions, cluster.vbytes, vbytes)
 
     def charge(
         self, world: World, step: Row, balances: NewBalances, plans: Sequence[Plan]
@@ -72,12 +77,13 @@ class Meter:
             vbytes = estimate_call_vbytes(plans)
             payer = plans[0].sender
             cluster = self._join_clusters((call.state.app.key for call in calls), vbytes)
-            if not _fits(cluster.transactions, cluster.vbytes):
+            if not _fits(cluster.transactions - 1, cluster.vbytes - vbytes, vbytes):
                 raise ChainFull(
                     f"{plans[0].format_call_name()} would be call {cluster.transactions} of "
                     "its apps in this "
                     f"block, with {cluster.vbytes:,} vB in total; the limits are "
-                    f"{DEFAULT_UNCONFIRMED} calls and {MAX_CLUSTER_VSIZE:,} vB",
+                    f"{DEFAULT_UNCONFIRMED} calls and {MAX_CLUSTER_VSIZE:,} vB, with room for a "
+                    "fee bump",
                     hint="make this call in the next step",
                 )
             effects.append((self._clusters.update, (dict.fromkeys(cluster.apps, cluster),)))
@@ -119,8 +125,13 @@ class Meter:
         return joined
 
 
-def _fits(transactions: int, vbytes: int) -> bool:
-    return transactions <= DEFAULT_UNCONFIRMED and vbytes <= MAX_CLUSTER_VSIZE
+def _fits(earlier_count: int, earlier_vbytes: int, vbytes: int) -> bool:
+    """Whether a chain would take a call at its usual fee, after the earlier ones of its cluster."""
+    if earlier_count == 0:
+        return True
+    if earlier_count >= DEFAULT_UNCONFIRMED:
+        return False
+    return not is_last_place(ClusterSize(earlier_count, earlier_vbytes), vbytes)
 
 
 def _deduct_fee(world: World, balances: NewBalances, payer: int, fee: int) -> NewBalances:

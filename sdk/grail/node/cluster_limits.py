@@ -1,17 +1,20 @@
 """Decides whether a transaction fits into its mempool cluster, and leaves room for a fee bump.
 
 A cluster is a group of unconfirmed transactions that spends connect: ancestors, descendants and
-their relatives. Bitcoin Core 31 limits its count and size. A full cluster takes no child, so only a
-replacement could raise its fee. Therefore the transaction that takes the last place must pay as
-much as all others together. Wallets and hosts share this rule (protocol.md section 12).
+their relatives. Bitcoin Core 31 limits its count and size. Core 30 has the same size limit for a
+transaction's ancestors and for its descendants, so what fits into a cluster satisfies both.
+
+A full cluster takes no child, so only a replacement could raise its fee. Therefore the transaction
+that takes the *last place* must pay as much as all others together. Wallets and hosts share this
+rule, on every network (protocol.md section 12).
 """
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import Final
 
 from grail.errors import InvalidInput
-from grail.node.node import MempoolCluster
 
 MAX_CLUSTER_COUNT: Final = 64
 MAX_CLUSTER_VSIZE: Final = 101_000
@@ -30,6 +33,14 @@ CLUSTER_FULL: Final = "ClusterFull"
 """The rule that a host names when it rejects a transaction for its cluster."""
 
 
+@dataclass(frozen=True, slots=True)
+class ClusterSize:
+    """The number of transactions in a cluster, and the sum of their sizes in vB."""
+
+    count: int
+    vsize: int
+
+
 def check_max_unconfirmed(max_unconfirmed: int) -> None:
     """Raise `InvalidInput` unless a new network can have this limit."""
     if not 1 <= max_unconfirmed <= MAX_UNCONFIRMED:
@@ -41,26 +52,20 @@ def check_max_unconfirmed(max_unconfirmed: int) -> None:
 
 
 def uses_clusters(max_unconfirmed: int) -> bool:
-    """Whether a network needs Bitcoin Core 31, and follows the rule of this module.
-
-    Other networks may have nodes without clusters, so they count only a transaction's ancestors.
-    """
+    """Whether a network allows chains that only nodes with clusters relay: Core 31 or newer."""
     return max_unconfirmed > DEFAULT_UNCONFIRMED
 
 
-def has_room(cluster: MempoolCluster, vsize: int, count: int = 1) -> bool:
-    """Whether nodes accept `count` more transactions, of `vsize` vB together, in a cluster."""
-    return (
-        len(cluster.txids) + count <= MAX_CLUSTER_COUNT
-        and cluster.vsize + vsize <= MAX_CLUSTER_VSIZE
-    )
+def has_room(cluster: ClusterSize, vsize: int) -> bool:
+    """Whether nodes accept another transaction of `vsize` vB in a cluster."""
+    return cluster.count < MAX_CLUSTER_COUNT and cluster.vsize + vsize <= MAX_CLUSTER_VSIZE
 
 
-def compute_last_place_fee(cluster: MempoolCluster, vsize: int) -> int:
-    """Return the minimum fee of a new transaction in sats: 0 if it leaves room for a fee bump.
+def is_last_place(cluster: ClusterSize, vsize: int) -> bool:
+    """Whether a new transaction of `vsize` vB would leave no room for a fee bump.
 
     A user without an output in the cluster can bump the fee only by a call of the app. So the room
     must hold another transaction of this size, and not just a small child.
     """
-    bump_vsize = vsize + BUMP_MARGIN
-    return 0 if has_room(cluster, vsize + bump_vsize, count=2) else cluster.fees
+    grown_cluster = ClusterSize(cluster.count + 1, cluster.vsize + vsize)
+    return not has_room(grown_cluster, vsize + BUMP_MARGIN)

@@ -112,7 +112,7 @@ async def check_node_requirements(
     return node_chain
 
 
-async def check_cluster_support(node: Node, max_unconfirmed: int, *, operator: bool = True) -> None:
+async def check_cluster_support(node: Node, max_unconfirmed: int) -> None:
     """Raise `NodeUnfit` if a network allows longer unconfirmed chains than the node relays.
 
     Up to the default of 24, `check_node_requirements` suffices, and the node is not asked.
@@ -134,8 +134,6 @@ async def check_cluster_support(node: Node, max_unconfirmed: int, *, operator: b
     elif (count := mempool.uint("limitclustercount")) <= max_unconfirmed:
         problem = f"its limitclustercount is {count}, and {need}"
         problems.append(_NodeProblem(problem, "start it without -limitclustercount"))
-    if operator:
-        problems += await _find_whitelist_problems(node, ("getmempoolcluster",))
     _reject_if_problems(node, problems)
 
 

@@ -16,8 +16,7 @@ from grail.draft.assembled import Assembled
 from grail.draft.draft import Purse
 from grail.draft.fee_limit import FeeLimit
 from grail.errors import InsufficientFunds, InvalidInput
-from grail.node.cluster_limits import compute_last_place_fee, uses_clusters
-from grail.node.node import MempoolCluster
+from grail.node.cluster_limits import MAX_CLUSTER_COUNT, ClusterSize, is_last_place
 from grail.types import Txid
 from grail.wallet.ledger import Ledger
 
@@ -68,9 +67,8 @@ async def _compute_extra_fee(
         shortfalls.append(rate * vsize - ancestor_fees)
         if len(ancestors) == max_unconfirmed:
             shortfalls.append(ancestor_fees - assembled.fee)
-    if guarded_coins and uses_clusters(max_unconfirmed):
-        cluster = await measure_cluster(ledger, assembled.tx)
-        shortfalls.append(compute_last_place_fee(cluster, assembled.vsize) - assembled.fee)
+    if guarded_coins:
+        shortfalls.append(await compute_last_place_fee(ledger, assembled) - assembled.fee)
     return max(shortfalls)
 
 
@@ -92,24 +90,27 @@ def own_ancestors(ledger: Ledger, made: Assembled) -> int:
     )
 
 
-async def measure_cluster(ledger: Ledger, tx: Tx) -> MempoolCluster:
-    """Return the unconfirmed transactions that a new transaction would share a cluster with."""
-    queue = [txin.outpoint.txid for txin in tx.inputs]
-    txids = set[Txid]()
-    weight = 0
-    while queue:
-        txid = queue.pop()
-        if txid in txids or not ledger.is_live(txid) or ledger.count_confirmations(txid):
-            continue
-        member = await ledger.fetch_transaction(txid)
-        txids.add(txid)
-        weight += member.weight
-        queue += [txin.outpoint.txid for txin in member.inputs]
-        for vout in range(len(member.outputs)):
-            if (child := ledger.get_spender(member.outpoint(vout))) is not None:
-                queue.append(child)
-    _, fees = await sum_size_and_fees(ledger, txids)
-    return MempoolCluster(frozenset(txids), weight, fees)
+def measure_cluster(ledger: Ledger, tx: Tx) -> ClusterSize:
+    """Return the size of the mempool cluster that a new transaction would join."""
+    members = ledger.find_cluster(tx, MAX_CLUSTER_COUNT).values()
+    return ClusterSize(len(members), sum(member.vsize for member in members))
+
+
+async def compute_last_place_fee(ledger: Ledger, assembled: Assembled) -> int:
+    """Return the fee that a transaction owes for its place in its cluster: usually 0.
+
+    The last place costs as much as all others pay. It is free in a cluster without a transaction
+    that operators sign: no app's users wait there, and the sender can replace the last payment.
+    """
+    if not is_last_place(measure_cluster(ledger, assembled.tx), assembled.vsize):
+        return 0
+
+    members = ledger.find_cluster(assembled.tx, MAX_CLUSTER_COUNT)
+    needs_operators = any(spend.guarded is not None for spend in assembled.spends)
+    if not needs_operators and not any(map(ledger.is_signed_by_quorum, members)):
+        return 0
+    _, fees = await sum_size_and_fees(ledger, members)
+    return fees
 
 
 async def sum_size_and_fees(ledger: Ledger, txids: Iterable[Txid]) -> tuple[int, int]:

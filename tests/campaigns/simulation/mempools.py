@@ -137,6 +137,10 @@ class HostNode(Node):
         vsize = self._waiting(txid).vsize
         return MempoolEntry(txid, vsize, Sats(0), 1, 1, (), (), vsize, Sats(0))
 
+    async def getmempoolentries(self, txids: Sequence[Txid]) -> dict[Txid, MempoolEntry]:
+        known = [txid for txid in txids if txid in self._mempool.txs]
+        return {txid: await self.getmempoolentry(txid) for txid in known}
+
     async def getmempoolinfo(self) -> MempoolInfo:
         return MempoolInfo(0, 1, Sats(0))
 

@@ -13,6 +13,7 @@ from grail.bitcoin.script import op_return
 from grail.bitcoin.tx import Tx
 from grail.errors import NodeError
 from grail.node.cluster_limits import MAX_CLUSTER_COUNT, MAX_UNCONFIRMED
+from grail.node.clusters import fetch_cluster
 from grail.node.own_node import check_cluster_support
 from grail.types import OutPoint, Txid, TxOut
 
@@ -79,7 +80,6 @@ def test_payments_refusals_and_blocks(twins: Twins) -> None:
     for method, *params in (
         ("getrawtransaction", str(unknown.outpoint.txid)),
         ("getmempoolentry", str(first.txid)),
-        ("getmempoolcluster", str(first.txid)),
         ("getblock", str(first.txid)),
         ("getblockhash", 1_000),
         ("getnewaddress",),
@@ -96,9 +96,10 @@ def test_chains_of_payments_and_packages(twins: Twins) -> None:
         tx = split(owned(tx), 1_000)
     assert "too-large-cluster" in twins.send(tx)
     last = tx.inputs[0].outpoint.txid
-    cluster = twins.real.getmempoolcluster(last)
-    assert (len(cluster.txids), cluster.fees) == (MAX_CLUSTER_COUNT, 64_000)
-    assert twins.memory.getmempoolcluster(last) == cluster
+    for node in twins.real, twins.memory:
+        cluster = node.portal.call(fetch_cluster, node.inner, [last], [tx.txid])
+        assert len(cluster) == MAX_CLUSTER_COUNT
+        assert sum(entry.fee for entry in cluster.values()) == 64_000
     twins.real.portal.call(check_cluster_support, twins.real.inner, MAX_UNCONFIRMED)
 
     poor, rich = split(coins[1:2], 0), split(coins[2:3], 500)

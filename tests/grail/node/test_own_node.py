@@ -120,15 +120,6 @@ def test_a_node_is_rejected_only_for_chains_that_it_cannot_relay(mempool, highes
     assert remedy in caught.value.hint
 
 
-def test_only_operators_of_long_chains_need_the_call_for_clusters() -> None:
-    client = node(answering(FIT, {"getmempoolcluster"}))
-    anyio.run(check_cluster_support, client, 24)
-    anyio.run(lambda: check_cluster_support(client, 63, operator=False))
-    with pytest.raises(NodeUnfit) as caught:
-        anyio.run(check_cluster_support, client, 63)
-    assert "getmempoolcluster" in caught.value.hint
-
-
 def test_all_forbidden_calls_are_named_and_a_wallet_needs_fewer() -> None:
     said = refusal(NodeUnfit, node(answering(FIT, {"getblock", "x"})), calls=("x",))
     assert "getblock,x to -rpcwhitelist" in said

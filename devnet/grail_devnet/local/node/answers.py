@@ -110,17 +110,6 @@ def _script_to_address(raw: bytes) -> str | None:
         return None
 
 
-def describe_cluster(mempool: Mempool, txid: Txid) -> dict[str, Any]:
-    """Return the answer of `getmempoolcluster`. Unlike bitcoind's, it is not in mining order."""
-    chunks = dict.fromkeys(map(mempool.chunk, sorted(mempool.cluster([txid]))))
-    return {
-        "clusterweight": sum(chunk.weight for chunk in chunks),
-        "chunks": [
-            {"chunkfee": btc(chunk.fee), "txs": sorted(map(str, chunk.txids))} for chunk in chunks
-        ],
-    }
-
-
 def entry(mempool: Mempool, txid: Txid) -> dict[str, Any]:
     """Return the answer of `getmempoolentry`."""
     tx_entry = mempool.entries[txid]

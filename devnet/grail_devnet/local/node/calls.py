@@ -298,10 +298,6 @@ class Calls:
         """Return the size, fee, ancestors and descendants of a transaction in the mempool."""
         return answers.entry(self._mempool, self._parse_mempool_txid(txid))
 
-    def getmempoolcluster(self, txid: str) -> object:
-        """Return the weight, fees and txids of the cluster of a transaction in the mempool."""
-        return answers.describe_cluster(self._mempool, self._parse_mempool_txid(txid))
-
     def _parse_mempool_txid(self, txid: str) -> Txid:
         parsed_txid = Txid(parse_hash(txid))
         if parsed_txid not in self._mempool.entries:

@@ -6,9 +6,8 @@ from grail.display import format_amount
 from grail.draft.assembled import Assembled
 from grail.errors import ChainFull
 from grail.node import cluster_limits
-from grail.node.cluster_limits import MAX_CLUSTER_COUNT, MAX_CLUSTER_VSIZE
-from grail.node.node import MempoolCluster
-from grail.payments.ancestor_fees import measure_cluster
+from grail.node.cluster_limits import MAX_CLUSTER_COUNT, MAX_CLUSTER_VSIZE, ClusterSize
+from grail.payments.ancestor_fees import compute_last_place_fee, measure_cluster
 from grail.payments.hints import WAIT_FOR_BLOCK_HINT
 from grail.payments.send_context import SendContext
 
@@ -20,15 +19,16 @@ async def check_cluster_room(
 
     Payments are checked too: one that spends a call's change would take the app's last place.
     """
-    policy = session.configuration
-    if not cluster_limits.uses_clusters(policy.max_unconfirmed):
-        return
-    cluster = await measure_cluster(session.ledger, assembled.tx)
+    cluster = measure_cluster(session.ledger, assembled.tx)
     vsize = assembled.vsize
-    check_fits(cluster, vsize, is_fee_bump=is_fee_bump)
-    min_fee = cluster_limits.compute_last_place_fee(cluster, vsize)
-    if is_fee_bump or assembled.fee >= min_fee:
+    _check_fits(cluster, vsize, is_fee_bump=is_fee_bump)
+    if is_fee_bump:
         return
+    min_fee = await compute_last_place_fee(session.ledger, assembled)
+    if assembled.fee >= min_fee:
+        return
+
+    policy = session.configuration
     hint = WAIT_FOR_BLOCK_HINT
     needs_operators = any(spend.guarded is not None for spend in assembled.spends)
     if needs_operators and min_fee <= min(policy.max_fee, policy.max_fee_rate * vsize):
@@ -43,8 +43,8 @@ async def check_cluster_room(
     )
 
 
-def check_fits(cluster: MempoolCluster, vsize: int, *, is_fee_bump: bool = False) -> None:
-    """Raise `ChainFull` if Bitcoin Core 31 would refuse another transaction of `vsize` vB."""
+def _check_fits(cluster: ClusterSize, vsize: int, *, is_fee_bump: bool) -> None:
+    """Raise `ChainFull` if nodes would reject another transaction of `vsize` vB."""
     if cluster_limits.has_room(cluster, vsize):
         return
     hint = WAIT_FOR_BLOCK_HINT
@@ -57,5 +57,5 @@ def check_fits(cluster: MempoolCluster, vsize: int, *, is_fee_bump: bool = False
     )
 
 
-def _describe_cluster(cluster: MempoolCluster) -> str:
-    return f"{len(cluster.txids)} related transactions of {cluster.vsize:,} vB wait for a block"
+def _describe_cluster(cluster: ClusterSize) -> str:
+    return f"{cluster.count} related transactions of {cluster.vsize:,} vB wait for a block"
