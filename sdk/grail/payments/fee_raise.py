@@ -2,6 +2,9 @@
 
 A child sends the wallet's own output back to the wallet, with any tokens on it, and pays the fee
 for both transactions (CPFP). A child is preferred, because the first transaction stays as it is.
+Nodes reject a broadcast above 10,000 sat/vB, which a small child of large ancestors would exceed.
+Such a child gets an OP_RETURN as padding. It then passes wherever it is sent again: at a host, at
+another wallet's node, or at the signer of a watch-only wallet.
 
 A replacement is the same transaction with a smaller change output (BIP 125). The operators sign it
 without a new vote, because their vote does not cover that amount (threat G9). Transactions that
@@ -11,6 +14,7 @@ change, its replacement spends more of the wallet's confirmed coins.
 
 from __future__ import annotations
 
+import math
 import warnings
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
@@ -24,10 +28,11 @@ from grail.display import format_amount
 from grail.draft.assembled import Assembled
 from grail.draft.draft import Draft, Payment
 from grail.draft.fee_limit import ANY_USUAL, SMALL_FEE, FeeLimit
-from grail.errors import InsufficientFunds, InvalidInput
-from grail.node.node import MempoolEntry
+from grail.errors import ChainFull, InsufficientFunds, InvalidInput
+from grail.node.cluster_limits import MAX_CLUSTER_VSIZE, has_room
+from grail.node.node import MAX_BROADCAST_RATE, MempoolEntry
 from grail.payments import coin_selection, hints
-from grail.payments.ancestor_fees import sum_size_and_fees
+from grail.payments.ancestor_fees import measure_cluster, sum_size_and_fees
 from grail.payments.block_state import get_output_charms
 from grail.payments.operation import make_intent
 from grail.payments.receipt import Receipt
@@ -48,6 +53,9 @@ OPERATION_NAME = hints.FEE_RAISE
 
 INCREMENT = 1
 """A replacement pays at least this many sat/vB more than the replaced transaction (BIP 125)."""
+
+_MAX_PADDING_OVERHEAD = 32
+"""The vB that padding adds beyond its data: the output's header, and its entry in a spell."""
 
 SPEND_GUARDED_OUTPUT_HINT = (
     "spend its guarded output first, with a call of the same app or a peg-out. Then this call "
@@ -153,10 +161,9 @@ class _FeeBump:
     @classmethod
     async def from_txid(cls, session: Session, account: Account, txid: Txid, rate: int) -> _FeeBump:
         """Look up an unconfirmed transaction. Raises `InvalidInput` or `Superseded`."""
-        if not 1 <= rate <= session.configuration.max_fee_rate:
-            raise InvalidInput(
-                f"fee rate of {rate} sat/vB, expected 1 to {session.configuration.max_fee_rate}"
-            )
+        max_rate = min(session.configuration.max_fee_rate, MAX_BROADCAST_RATE - 1)
+        if not 1 <= rate <= max_rate:
+            raise InvalidInput(f"fee rate of {rate} sat/vB, expected 1 to {max_rate}")
         status = await session.fetch_tx_status(txid)
         status.check()
         if status.state == DROPPED:
@@ -328,26 +335,56 @@ class _FeeBump:
 
     def _build_child(self, parent_output: Coin, extra_coins: Sequence[Coin]) -> Assembled | None:
         """Return the child that spends these coins, or None if they do not cover its fee."""
-        own_script = self.account.script
-        trial = self._assemble_child(parent_output, extra_coins, script.dust_limit(own_script))
+        dust = script.dust_limit(self.account.script)
+        trial = self._assemble_child(parent_output, extra_coins, dust)
+        padding = self._compute_padding(trial)
+        if padding:
+            trial = self._assemble_child(parent_output, extra_coins, dust, padding)
+
         package_fee = (
             self.rate * (self.entry.ancestor_vsize + trial.vsize) - self.entry.ancestor_fees
         )
         fee = max(package_fee, self.session.rate * trial.vsize)
-        change = script.dust_limit(own_script) + trial.fee - fee
-        return (
-            self._assemble_child(parent_output, extra_coins, change)
-            if change >= script.dust_limit(own_script)
-            else None
-        )
+        change = dust + trial.fee - fee
+        if change < dust:
+            return None
+        return self._assemble_child(parent_output, extra_coins, change, padding)
+
+    def _compute_padding(self, child: Assembled) -> int:
+        """Return the bytes that keep a child's own fee rate within `MAX_BROADCAST_RATE`.
+
+        Raises `ChainFull` if the cluster has room for the child, but not for its padding.
+        """
+        # A child of v vB pays `shortfall + rate * v`, which must be at most the maximum times v.
+        shortfall = self.rate * self.entry.ancestor_vsize - self.entry.ancestor_fees
+        min_vsize = math.ceil(shortfall / (MAX_BROADCAST_RATE - self.rate))
+        if child.vsize >= min_vsize:
+            return 0
+
+        cluster = measure_cluster(self.session.ledger, child.tx)
+        padded_vsize = min_vsize + _MAX_PADDING_OVERHEAD
+        if has_room(cluster, child.vsize) and not has_room(cluster, padded_vsize):
+            room = MAX_CLUSTER_VSIZE - cluster.vsize
+            vsize = max(room - _MAX_PADDING_OVERHEAD, child.vsize)
+            max_fees = self.entry.ancestor_fees + MAX_BROADCAST_RATE * vsize
+            max_rate = max_fees // (self.entry.ancestor_vsize + vsize)
+            raise ChainFull(
+                f"a child that lifts {self.entry.ancestor_vsize:,} vB to {self.rate} sat/vB needs "
+                f"{padded_vsize:,} vB, since nodes accept at most {MAX_BROADCAST_RATE:,} sat/vB "
+                f"from one transaction, but the cluster has room for {room:,} vB",
+                hint=f"use a fee rate of at most {max_rate} sat/vB",
+            )
+        return min_vsize - child.vsize
 
     def _assemble_child(
-        self, parent_output: Coin, extra_coins: Sequence[Coin], change: int
+        self, parent_output: Coin, extra_coins: Sequence[Coin], change: int, padding: int = 0
     ) -> Assembled:
         draft = Draft(self.session.context())
         draft.spend(parent_output, *extra_coins)
         if parent_output.charms:
             draft.keep_rest(self.account.script, parent_output.sats)
+        if padding:
+            draft.pay(script.op_return(bytes(padding)), 0)
         draft.change = Payment(self.account.script, change)
         return draft.assemble()
 
