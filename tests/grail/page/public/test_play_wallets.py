@@ -364,7 +364,7 @@ def test_V9_swaps_wait_unsigned_while_payments_fill_the_pools_cluster(net, page,
     filler, *traders = (arrive(page) for _ in range(3))
     net.mine()
     filler.send("swap", **SWAP)
-    for _ in range(MAX_CLUSTER_COUNT - 1):
+    for _ in range(MAX_CLUSTER_COUNT - 2):  # the last place is for a fee bump
         filler.send("pay", amount="900000", to=filler.address)
     swaps = [threads.submit(trader.send, "swap", "key", **SWAP) for trader in traders]
     until(
