@@ -183,7 +183,7 @@ class Writer:
         draft.act(Act(contract, cast(Any, self), "add"))
         draft.fund(session.purse(self._wallet.script))
         receipt = await session.complete("add", draft.assemble(), self._wallet.inner.account)
-        session.outbox.acknowledge(receipt.txid)
+        session.outbox.close(receipt.txid)
 
 
 def opening(sizes: list[int]) -> None:

@@ -183,6 +183,7 @@ TABLE = [
     Row("list deposits", "wallet.deposits", "balance", "GET wallets/{wallet}"),
     Row("recover a deposit", "wallet.recover", "recover", "POST recover"),
     Row("retry", "wallet.retry", "retry", "POST retry"),
+    Row("acknowledge", "wallet.acknowledge", "acknowledge", "POST acknowledge"),
     Row("give up", "wallet.give_up", "give-up", "POST give-up"),
     Row("an earlier call", "wallet.earlier", "pay --once", "GET outcome"),
     Row("lost transactions", "net.lost", "lost", "GET wallets/{wallet}/pending"),

@@ -270,7 +270,7 @@ class OnChain:
             return
         status = outbox.get_status(job, session.ledger)
         if status.dead:
-            outbox.acknowledge(txid)
+            outbox.close(txid)
         if status.displaced:  # it reserves no coin, so the loser of a race pays no fee
             return
         try:

@@ -1,4 +1,4 @@
-"""The list of pending calls above each view, with the buttons Retry and Cancel."""
+"""The list of pending calls above each view, with the buttons Retry, Cancel and Acknowledge."""
 
 from __future__ import annotations
 
@@ -25,6 +25,11 @@ UNANSWERED_CALLS = tag("div", id="unanswered", role="status", data_own="")
 """The place where `web/attempts.js` lists the calls whose answers the browser has lost."""
 
 NO_KEY_NOTE = "If a program repeats the call after this, that is a second payment."
+
+ACKNOWLEDGE_NOTE = (
+    "Sends nothing. Until then, this call stops a program's other calls of its kind, since they "
+    "may be its repeat."
+)
 
 
 def render_pending_section(session: Session, *, in_btc: bool | None) -> Html:
@@ -94,6 +99,8 @@ def _render_call(
         )
         note += " You first see its miners' fee." if has_fee else ""
         buttons.append(render_button("cancel", "Cancel", "cancellation", note, call.cancel))
+    if call.needs_acknowledgement:
+        buttons.append(render_button("acknowledge", "Acknowledge", "nothing", ACKNOWLEDGE_NOTE))
     if call.state in UNPAID_STATES:
         buttons.append(render_button("dismiss", "Dismiss", "nothing"))
     return tag(

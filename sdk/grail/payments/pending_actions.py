@@ -1,4 +1,4 @@
-"""Retries or cancels one chosen call, by the steps that `retry()` and `give_up()` take for all.
+"""Retries, cancels or acknowledges one chosen call. `retry()` and `give_up()` treat all calls.
 
 The user chooses from a list that may be out of date. So a request names the other calls that it
 may affect, and nothing is sent if it would affect any more. Repeating a request is harmless.
@@ -12,7 +12,7 @@ from dataclasses import replace
 from grail.bitcoin.tx import Tx
 from grail.draft.assembled import Assembled
 from grail.errors import CoinsTaken, GrailError, InvalidInput
-from grail.payments import ancestor_fees, coin_selection, recovery
+from grail.payments import ancestor_fees, coin_selection, interrupted_calls, recovery
 from grail.payments.flow import build_flow
 from grail.payments.multipart.progress import CallProgress, find_progress, mark_given_up
 from grail.payments.multipart.records import MultipartRecord
@@ -141,7 +141,37 @@ async def dismiss_call(session: Session, script: bytes, txid: Txid) -> None:
     if call.state not in UNPAID_STATES:
         raise _make_state_error("dismissed", call)
     for attempt in call.attempts:
-        session.outbox.acknowledge(attempt.job.txid)
+        session.outbox.close(attempt.job.txid)
+
+
+async def acknowledge_call(session: Session, script: bytes, txid: Txid) -> None:
+    """Let an interrupted call stop no other calls. Nothing is sent, and the call stays pending.
+
+    For a call that has ended since, this does nothing. Raises `InvalidInput` if the transaction is
+    not the wallet's, and `CoinsTaken` while its call is running.
+    """
+    await session.refresh()
+    calls = list_pending_calls(session)
+    if _find_idle_call(calls, script, txid) is not None:
+        acknowledge_listed_call(session, script, txid)
+        return
+
+    try:
+        await _find_payment(session, script, txid)
+    except PendingChanged:
+        listed_txids = [str(call.txid) for call in calls if call.is_made_by(script)]
+        raise InvalidInput(
+            f"got the txid {txid}, expected that of an interrupted call of this wallet, "
+            f"which has {', '.join(listed_txids) or 'none'}",
+            hint="pass the txid that the error names, to the wallet that raised it",
+        ) from None
+
+
+def acknowledge_listed_call(session: Session, script: bytes, txid: Txid) -> None:
+    """Mark all attempts and parts of the wallet's pending call with this transaction, if any."""
+    for call in list_pending_calls(session):
+        if call.is_made_by(script) and call.has_transaction(txid):
+            interrupted_calls.mark_acknowledged(session, call.txids)
 
 
 def _compute_replacement_rate(targets: Sequence[PendingCall]) -> int:

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
+from grail.payments import interrupted_calls
 from grail.payments.hints import RECOVERY
 from grail.payments.multipart.progress import CallProgress, list_progress, make_paid_part_record
 from grail.payments.operation import get_idempotency_key
@@ -107,11 +108,23 @@ class PendingCall:
             return self.progress.record.key
         return get_idempotency_key(self.current.job.intent)
 
+    @property
+    def txids(self) -> set[Txid]:
+        """The attempts of the call and of its parts."""
+        txids = {attempt.job.txid for attempt in self.attempts}
+        if self.progress is not None:
+            txids.update(self.progress.record.txids)
+        return txids
+
     def has_transaction(self, txid: Txid) -> bool:
-        """Whether a transaction is an attempt of the call, or of one of its parts."""
-        if self.progress is not None and txid in self.progress.record.txids:
+        """Whether a transaction is an attempt of the call or of a part, or has replaced one."""
+        if txid in self.txids:
             return True
-        return any(attempt.job.txid == txid for attempt in self.attempts)
+
+        statuses = [attempt.status for attempt in self.attempts]
+        if self.progress is not None:
+            statuses += [part.status for part in self.progress.paid_parts.values()]
+        return any(status.state == REPLACED and status.by == txid for status in statuses)
 
     @property
     def may_still_pay(self) -> bool:
@@ -171,6 +184,18 @@ def _group_parts(
     if not attempts:
         return None
     return PendingCall(tuple(unsettled or attempts), progress, progress.record.lock in locked)
+
+
+def needs_acknowledgement(session: Session, call: PendingCall) -> bool:
+    """Whether a call stops other calls of its kind, until its user acknowledges it."""
+    if call.state is CallState.RUNNING:
+        return False
+
+    for job in filter(None, map(session.outbox.pending.get, call.txids)):
+        status = session.outbox.get_status(job, session.ledger)
+        if interrupted_calls.needs_acknowledgement(session, job, status):
+            return True
+    return False
 
 
 def list_reserved_coins(session: Session, script: bytes) -> list[Coin]:

@@ -22,14 +22,14 @@ def test_a_call_closes_its_record_before_it_returns(net):
 
 def test_ctrl_c_after_the_record_is_closed_reopens_it(net, monkeypatch):
     alice, bob = net.wallet("alice"), net.wallet("bob")
-    before, acknowledge = bob.balance().sats, Outbox.acknowledge
+    before, close = bob.balance().sats, Outbox.close
 
     def interrupt(outbox, txid):
-        acknowledge(outbox, txid)
+        close(outbox, txid)
         raise KeyboardInterrupt
 
     with monkeypatch.context() as patches:
-        patches.setattr(Outbox, "acknowledge", interrupt)
+        patches.setattr(Outbox, "close", interrupt)
         with pytest.raises(KeyboardInterrupt):
             alice.pay(10_000, bob)
     assert len(net.session.store.list_names(UNFINISHED)) == 1

@@ -264,8 +264,13 @@ def test_a_new_peg_out_may_not_stand_in_for_a_retry(net, first_key, units, once)
     with pytest.raises(InvalidInput) as caught:
         alice.peg_out(units, "bob", once=once)
     assert caught.value.error_code == "unfinished_peg_out"
-    with net.undo(), pytest.warns(UserWarning, match="cut short"):
-        alice.peg_out(units, alice)
+    with net.undo():
+        with pytest.raises(InvalidInput) as caught:
+            alice.peg_out(units, alice)
+        assert caught.value.error_code == "interrupted_call"
+        alice.acknowledge(caught.value.details["txid"])
+        with pytest.warns(UserWarning, match="cut short"):
+            alice.peg_out(units, alice)
     with net.undo():
         alice.give_up()
         alice.peg_out(units, "bob", once=once)

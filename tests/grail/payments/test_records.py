@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
 import anyio
 import pytest
 
+from grail import codec
 from grail.bitcoin.psbt import Psbt
 from grail.bitcoin.tx import Tx, TxIn
 from grail.errors import DecodeError, NodeError, NotCanonical
@@ -36,6 +38,14 @@ def folder(tmp_path: Path) -> OutgoingFolder:
 
 def test_bytes_are_read_again() -> None:
     assert Outgoing.parse(job().serialize()) == job()
+
+
+def test_a_record_keeps_its_kind_and_one_without_a_kind_has_the_old_format() -> None:
+    for kind in "", "apps":
+        assert Outgoing.parse(replace(job(), kind=kind).serialize()).kind == kind
+    assert len(codec.decode(job().serialize())) == 8
+    with pytest.raises(DecodeError):
+        Outgoing.parse(codec.encode(job().fields()))
 
 
 def test_kept_and_dropped(folder: OutgoingFolder, tmp_path: Path) -> None:
@@ -115,8 +125,9 @@ def test_one_that_fails_is_in_no_others_way(
         outbox=Outbox(DiskStore.open(tmp_path)), refresh=refresh, ledger=ledger
     )
     monkeypatch.setattr(recovery, "finish_pending", retry)
-    with pytest.raises(NodeError):
-        anyio.run(recovery.retry_all, session, ALICE)  # type: ignore[arg-type]
+    receipts, [error] = anyio.run(recovery.retry_all, session, ALICE)  # type: ignore[arg-type]
+    assert isinstance(error, NodeError)
+    assert [receipt.txid for receipt in receipts] == txids[1:]
     assert asked == txids
     assert list(folder) == txids[:1]
 

@@ -48,6 +48,7 @@ from grail.draft.escrow import (
 )
 from grail.draft.fee_limit import FeeLimit
 from grail.errors import InvalidInput, Unsatisfied, WrongArguments
+from grail.payments.call_kinds import APP_CALLS
 from grail.payments.checks import stored_apps
 from grail.payments.desk_choice import make_inverted_price_path
 from grail.payments.hints import RECOVERY
@@ -169,6 +170,7 @@ async def _place_order(
         chosen=store_typed_direction,
         remainder=lambda _: size.describe_remainder(),
         stable_name=DESK_ORDER,
+        kind=APP_CALLS,
         deadline=order.deadline,
         quote_limit=lambda: order,
     )
@@ -271,7 +273,13 @@ def _make_operation(
     label = f"{wallet_app.name} {escrow_class.name}"
     stable_name = f"{wallet_app.description.name} {escrow_class.name}"
     return Operation(
-        label, details, build, max_fee, coins=CoinPolicy.UNCONFIRMED, stable_name=stable_name
+        label,
+        details,
+        build,
+        max_fee,
+        coins=CoinPolicy.UNCONFIRMED,
+        stable_name=stable_name,
+        kind=APP_CALLS,
     )
 
 

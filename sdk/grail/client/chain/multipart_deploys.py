@@ -26,6 +26,7 @@ from grail.contract.compiled.description import Description
 from grail.contract.datatypes.own_tokens.fields import make_token_names
 from grail.draft.assembled import Assembled
 from grail.errors import GrailError, InsufficientFunds, InvalidInput
+from grail.payments.interrupted_calls import check_no_open_call
 from grail.payments.multipart.progress import list_progress
 from grail.payments.multipart.records import MultipartRecord
 from grail.payments.multipart.sending import PartSender, open_parts
@@ -149,6 +150,9 @@ class MultipartDeploy:
             if has_ended:
                 return {}, await self._with_stored_parts(parts)._send_app(parts, first_draft, {})  # noqa: SLF001
             if parts.record is None:
+                # The last part counts as the rest of this call, which nothing stops.
+                script = wallet.account.script
+                check_no_open_call(wallet.session, script, first_draft.kind, intent, None)
                 if terms.missing_adapters:
                     await self._check_affordable(first_draft)
                 drop_replaced_deploys(wallet, self.handle.description, terms.name, terms.once)
@@ -370,7 +374,7 @@ def drop_replaced_deploys(
                 message = f"this deploy replaces an unfinished {record.what}, which paid only fees"
                 warn(UserWarning(message))
             for part in call.paid_parts.values():
-                outbox.acknowledge(part.status.txid)
+                outbox.close(part.status.txid)
             outbox.multipart.drop(record)
 
 

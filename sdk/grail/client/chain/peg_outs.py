@@ -31,6 +31,7 @@ from grail.draft.fee_limit import FeeLimit
 from grail.errors import InsufficientFunds, InvalidInput
 from grail.node import cluster_limits
 from grail.payments import hints, recovery
+from grail.payments.call_kinds import PEG_OUTS
 from grail.payments.coin_selection import find_earlier_attempts
 from grail.payments.multipart.old_peg_outs import drop_old_total, read_old_peg_out
 from grail.payments.multipart.peg_out_terms import PEG_OUT, PegOutTerms, count_burned
@@ -277,6 +278,7 @@ class _PegOutCall:
             build,
             FeeLimit(fee_limit, size.initial_units if parts.record is None else parts.record.total),
             app=session.zkbtc,
+            kind=PEG_OUTS,
             chosen=begin_parts,
             remainder=lambda _: size.describe_remainder(),
             predict_acts=lambda: [Act(session.zkbtc, session.apps.zkbtc, SETTLE)],

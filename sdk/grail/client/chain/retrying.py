@@ -9,7 +9,7 @@ from grail.client.chain import merging, multipart_deploys
 from grail.client.chain.app_calls import Deployer, register_submitted
 from grail.client.chain.peg_outs import send_peg_out
 from grail.errors import CoinsTaken, GrailError
-from grail.payments import hints, recovery
+from grail.payments import hints, pending_actions, recovery
 from grail.payments.multipart.old_peg_outs import save_old_peg_outs
 from grail.payments.multipart.peg_out_terms import PEG_OUT, PegOutTerms
 from grail.payments.multipart.progress import (
@@ -87,27 +87,33 @@ async def retry_calls(wallet: Deployer) -> Receipts:
     prune_records(session, script)
     records = [call.record for call in list_progress(session, script) if call.is_resumable]
     part_txids = {txid for record in records for txid in record.txids}
-    receipts = Receipts()
-    errors = list[GrailError]()
-    try:
-        finished = await recovery.retry_all(session, script, skip=part_txids)
-        receipts += (_add_part_notice(wallet, receipt) for receipt in finished)
-    except GrailError as error:
-        errors.append(error)
+
+    finished, errors = await recovery.retry_all(session, script, skip=part_txids)
+    receipts = Receipts(_add_part_notice(wallet, receipt) for receipt in finished)
     for record in records:
         if record.lock in session.outbox.locks.read_locked_coins():
             continue  # another call works on it
         try:
             receipts += await finish_parts(wallet, record)
-        except CoinsTaken as error:
-            if "paid_units" in error.details:  # else another call has just taken it over
-                errors.append(error)
-        except GrailError as error:
-            errors.append(error)
-    if errors:
-        # The error of a partly paid call comes first, or the others would say that all is paid.
-        raise min(errors, key=lambda error: "paid_units" not in error.details)
-    return receipts
+        except CoinsTaken as exc:
+            if "paid_units" in exc.details:  # else another call has just taken it over
+                errors.append(exc)
+        except GrailError as exc:
+            errors.append(exc)
+
+    if not errors:
+        return receipts
+
+    # The error of a partly paid call comes first, or the others would say that all is paid.
+    for error in errors:
+        if "paid_units" in error.details:
+            raise error
+
+    # The caller gets no receipts, so the finished calls stay pending for a repeat. But the error
+    # names them, so they need not stop other calls for as long as one call cannot be finished.
+    for receipt in receipts:
+        pending_actions.acknowledge_listed_call(session, script, receipt.txid)
+    raise errors[0]
 
 
 async def give_up_calls(wallet: Payer, fee_rate: int | None) -> Receipts:

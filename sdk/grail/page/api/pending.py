@@ -1,4 +1,4 @@
-"""The API's endpoints for a wallet's pending calls: list, retry, cancel and dismiss."""
+"""The API's endpoints for pending calls: list, retry, cancel, acknowledge and dismiss."""
 
 from __future__ import annotations
 
@@ -36,6 +36,7 @@ from grail.payments.pending_calls import (
     find_affected_by_cancel,
     find_affected_by_retry,
     list_pending_calls,
+    needs_acknowledgement,
 )
 from grail.payments.receipt import Receipt as SdkReceipt
 from grail.payments.records import CANCELLATION, Outgoing
@@ -109,8 +110,9 @@ class Remedy(Struct):
 class Pending(Struct):
     """A call that has not ended. `key` is its idempotency key, and `status` explains its `state`.
 
-    `retry` and `cancel` are null if they are not possible now. A call of several transactions has
-    `paid_units` and `unsent_units`: sats of zkBTC for a peg-out, and otherwise transactions.
+    `retry` and `cancel` are null if they are not possible now. While it `needs_acknowledgement`, it
+    stops other calls of its kind that have no key. A call of several transactions has `paid_units`
+    and `unsent_units`: sats of zkBTC for a peg-out, and otherwise transactions.
     """
 
     txid: str
@@ -121,6 +123,7 @@ class Pending(Struct):
     may_still_pay: bool
     retry: Remedy | None
     cancel: Remedy | None
+    needs_acknowledgement: bool
     paid_units: Amount | UnsetType = UNSET
     unsent_units: Amount | UnsetType = UNSET
 
@@ -261,6 +264,7 @@ def to_api_pending(
         may_still_pay=call.may_still_pay,
         retry=to_remedy(find_affected_by_retry(call, calls)),
         cancel=to_remedy(find_affected_by_cancel(call, calls, script)),
+        needs_acknowledgement=needs_acknowledgement(session, call),
         paid_units=UNSET if progress is None else str(progress.paid),
         unsent_units=UNSET if progress is None else str(progress.open),
     )
@@ -377,6 +381,13 @@ async def _describe_cancellation(
     # The cancellation itself counts as running until the client has this answer.
     pending = [other for other in pending if other.txid != str(receipt.txid)]
     return Cancellation(await to_api_receipt(wallet, receipt), pending, already_paid)
+
+
+async def acknowledge(call: ApiCall, body: DismissRequest) -> list[Pending]:
+    """Let other calls follow an interrupted one. Sends nothing, and returns the pending calls."""
+    wallet = open_local_wallet(call.session, body.wallet)
+    await wallet.acknowledge(body.txid)
+    return _list_wallet_calls(call, wallet.script)
 
 
 async def dismiss(call: ApiCall, body: DismissRequest) -> list[Pending]:

@@ -59,6 +59,7 @@ _WITH_WALLET = {
     "apps/{app}/orders",
     "submit",
     "retry",
+    "acknowledge",
     "dismiss",
 }
 

@@ -194,11 +194,14 @@ async def mark_given_up(
     for record in records:
         latest = outbox.multipart.get(record.id) or record
         call = measure_progress(session, replace(latest, is_given_up=True, has_returned=False))
-        if not call.open:  # its last transaction was faster than the cancellation
-            call = replace(call, record=replace(latest, has_returned=True))
+        if not call.open:
+            # It is too late to give it up. Like any paid call, it waits for its user to see that.
+            calls.append(replace(call, record=latest))
+            continue
+
         outbox.multipart.save(call.record)
         for part in call.paid_parts.values():
-            outbox.acknowledge(part.status.txid)
+            outbox.close(part.status.txid)
         calls.append(call)
     return calls
 

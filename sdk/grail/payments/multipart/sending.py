@@ -83,7 +83,7 @@ class PartSender:
         """Forget the parts, because they have become useless. The call can then `begin` again."""
         assert self.record is not None
         for part in self.progress.paid_parts.values():
-            self._session.outbox.acknowledge(part.status.txid)
+            self._session.outbox.close(part.status.txid)
         self._session.outbox.multipart.drop(self.record)
         open_payments.set_open_rest(self.record.id, "")
         self.record = None
@@ -117,7 +117,12 @@ class PartSender:
         """Send one part with the function `send`, unless that part is paid."""
         if (receipt := await self.find_receipt(index)) is not None:
             return receipt
-        operation = replace(operation, before_store=partial(self._record_attempt, index))
+        has_paid_parts = self.record is not None and bool(self.progress.paid_parts)
+        operation = replace(
+            operation,
+            before_store=partial(self._record_attempt, index),
+            is_rest=index > 0 or has_paid_parts,
+        )
         while True:
             receipt = await send(operation)
             other_call = find_progress(self._session, receipt.txid)

@@ -16,6 +16,7 @@ from grail.draft.assembled import Assembled, Context
 from grail.draft.draft import Draft, Purse
 from grail.draft.fee_limit import FeeLimit, build_at_rate
 from grail.errors import InsufficientFunds, InvalidInput
+from grail.payments.call_kinds import make_payment_kind
 from grail.payments.operation import CoinPolicy, Operation, make_intent
 from grail.runtime.web_wording import add_web_wording
 from grail.user_input.quantities import MAX
@@ -90,7 +91,13 @@ async def plan_sweep(
 
     max_fee = FeeLimit(fee_limit, balance.initial_units)
     return Operation(
-        "payment", identity, build, max_fee, coins=policy, remainder=describe_remainder
+        "payment",
+        identity,
+        build,
+        max_fee,
+        coins=policy,
+        remainder=describe_remainder,
+        kind=make_payment_kind(payee),
     )
 
 
