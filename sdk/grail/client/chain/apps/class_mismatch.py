@@ -28,18 +28,22 @@ def make_rejected_class_error(
 
 def make_other_id_error(session: Session, contract: Contract, app: type) -> InvalidInput:
     """Return the error for a class that compiles to a different id."""
+    from grail.contract.app_class.old_swaps import suggest_partial_swaps  # loads the compiler
+
     label = session.labels.format_token(contract.token)
+    upgrade_step = suggest_partial_swaps([app])
     way_out = format_way_out(session, contract)
     if _lacks_bundle(session, contract):
         return InvalidInput(
             f"no host serves the bundle {contract.vk.hex()} of {label}, and {app.__name__} alone "
             "compiles to a different one",
-            hint=f"pass the unchanged class, with its deploy's inputs: {RESTORE_HINT}. "
-            f"If they are unchanged, {way_out}",
+            hint=f"{upgrade_step}pass the unchanged class, with its deploy's inputs: "
+            f"{RESTORE_HINT}. If they are unchanged, {way_out}",
         )
     return InvalidInput(
         f"{app.__name__} is not the class that {label} was made of",
-        hint="pass the unchanged class: a changed rule or error message makes a different app. "
+        hint=f"{upgrade_step}pass the unchanged class: "
+        "a changed rule or error message makes a different app. "
         "In a notebook, restart the kernel and run all cells, which may have run out of order. "
         "If this error persists, the app's rules differ from your source, as after a correction "
         f"of the compiler: {way_out}",

@@ -17,7 +17,7 @@ from grail.client.guards import old_payments
 from grail.contract import shipped_cache
 from grail.contract.app_class.interfaces.signatures import check_app_offers, get_app_value_fields
 from grail.contract.app_class.other_apps.rules import MAX_COLLECTED
-from grail.contract.app_class.utxo_classes import MainUtxo
+from grail.contract.app_class.utxo_classes import MainUtxo, get_app_fields
 from grail.contract.compiled.description import Description
 from grail.draft.app_call import AppOnChain
 from grail.draft.draft import CARRIER
@@ -118,12 +118,14 @@ async def fetch_description(
 
 
 async def check_app_field_classes(
-    session: Session, app: Description, arguments: Mapping[str, int]
+    session: Session, app_class: type[MainUtxo], app: Description, arguments: Mapping[str, int]
 ) -> None:
     """Raise `InvalidInput` unless each app field gets a deployed app of the field's class.
 
     Gives the warnings that the new app's users will get when they open it.
     """
+    from grail.contract.app_class.old_swaps import suggest_partial_swaps  # loads the compiler
+
     if not app.apps:
         return
     await session.refresh()
@@ -145,9 +147,11 @@ async def check_app_field_classes(
                 if description is None
                 else f"an app of {prefix}{description.name}"
             )
+            field_class = get_app_fields(app_class)[name]
+            upgrade_step = suggest_partial_swaps([field_class]) if prefix else ""
             raise InvalidInput(
                 f"{app.name}.{name}: got {actual}, expected an app of the class {expected}",
-                hint="pass an app that was deployed from the unchanged class",
+                hint=f"{upgrade_step}pass an app that was deployed from the unchanged class",
             )
         peers[fields.index(name)] = token.contract
     new_app = AppOnChain(app, Contract(bytes(32), app.compiled.vk), session.context(), None, {})

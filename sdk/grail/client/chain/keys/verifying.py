@@ -24,6 +24,7 @@ from grail.client.keys import folder
 from grail.client.keys.verifying import PUBLIC_SEED_LABEL, Folders, VerifiedApp, VerifiedMember
 from grail.client.maps.first_entries import find_deploy_maps, replace_first_entries
 from grail.client.orders.reader import is_desk
+from grail.contract.app_class.old_swaps import suggest_partial_swaps
 from grail.contract.app_class.utxo_classes import MainUtxo, get_own_tokens
 from grail.contract.circuits.ceremony import layout
 from grail.contract.circuits.ceremony.folder import verify
@@ -150,8 +151,9 @@ class _FamilyVerifier:
         if expected is None:
             raise _make_mismatch_error(
                 f"{name} has different rules from the class {classes[0].__name__}",
-                "pass the unchanged class. If the compiler has been corrected since the deploy, "
-                "the app's rules differ from its class: deploy it again",
+                f"{suggest_partial_swaps(classes)}pass the unchanged class. If the compiler has "
+                "been corrected since the deploy, the app's rules differ from its class: deploy "
+                "it again",
             )
         if has_seeded_keys(bundle) and self._folders:
             raise _make_mismatch_error(

@@ -10,10 +10,12 @@ import ast
 import hashlib
 import sys
 from collections.abc import Iterable, Iterator, Mapping
+from copy import deepcopy
 from types import FunctionType
 from typing import NamedTuple
 
 from grail.calls.user_warnings import warn_once
+from grail.contract.app_class.old_swaps import name_classes_without_partial
 from grail.contract.app_class.utxo_classes import MainUtxo
 from grail.contract.circuits.compiler import compute_compiler_digest
 from grail.contract.execution.plain.frozen import Code, Constants
@@ -59,6 +61,8 @@ class Rules(NamedTuple):
     """The summary of the deployed copy. Only pickles of 0.11.0 or later have it."""
     compiler: bytes | None = None
     """The hash of the SDK that has made `summary`, whose code part names the SDK's functions."""
+    knows_whole_swaps: bool = False
+    """False in pickles up to version 11, whose apps were deployed with partial swaps only."""
 
 
 class RulesWarning(UserWarning):
@@ -77,8 +81,11 @@ def hash_bytecode(code: Code) -> bytes:
     return _hash_unordered(summaries)
 
 
-def hash_syntax_trees(codes: Iterable[Code]) -> bytes | None:
-    """Hash the functions' syntax trees, alike on all Python versions. None without source."""
+def hash_syntax_trees(codes: Iterable[Code], *, omits_partial: bool = False) -> bytes | None:
+    """Hash the functions' syntax trees, alike on all Python versions. None without source.
+
+    With `omits_partial`, the hash is that of the same code without each swap's `partial=True`.
+    """
     serialized_trees = []
     for code in codes:
         for function in filter(_is_portable, _list_hashed_functions(code)):
@@ -88,8 +95,20 @@ def hash_syntax_trees(codes: Iterable[Code]) -> bytes | None:
                 return None
             # The hashes in pickles cover the first of several lambdas on a line.
             tree = list_functions_at(parse_text(verified.text), get_first_line(verified.tree))[0]
+            if omits_partial:
+                tree = _copy_without_partial(tree)
             serialized_trees.append(list(_serialize_syntax_tree(tree, _get_hashed_names(function))))
     return _hash_unordered(serialized_trees)
+
+
+def _copy_without_partial[Tree: ast.AST](tree: Tree) -> Tree:
+    tree = deepcopy(tree)  # `parse_text` caches the original
+    for node in ast.walk(tree):
+        match node:
+            case ast.Call(func=ast.Attribute(attr="swap")):
+                keywords = node.keywords
+                node.keywords = [each for each in keywords if ast.unparse(each) != "partial=True"]
+    return tree
 
 
 def _list_hashed_functions(code: Code) -> list[FunctionType]:
@@ -143,6 +162,25 @@ def is_comparable(saved: Rules, codes: Iterable[Code]) -> bool:
         function.__code__.co_filename.startswith(STORED_SOURCE_PREFIX)
         for function in filter(_is_portable, functions)
     )
+
+
+def has_only_gained_partial(saved: Rules, codes: Iterable[Code]) -> bool:
+    """Return whether the one edit since 0.16.0 is `partial=True`, which keeps the app's rules."""
+    if saved.knows_whole_swaps or saved.syntax is None:
+        return False
+    return saved.syntax == hash_syntax_trees(codes, omits_partial=True)
+
+
+def warn_if_swaps_became_whole(saved: Rules) -> None:
+    """Warn if an app of 0.16.0 runs an imported class, whose swaps now have another rule."""
+    if saved.knows_whole_swaps:
+        return
+    for name in name_classes_without_partial([saved.app]):
+        message = (
+            f"{name} was deployed when tx.swap accepted a partial sale, but here it must sell the "
+            f"whole amount. Hint: add partial=True to each tx.swap of {name}, and load again"
+        )
+        warn_once(RulesWarning(message), stacklevel=4)
 
 
 def warn_if_unchecked(saved: Rules, codes: Iterable[Code]) -> None:

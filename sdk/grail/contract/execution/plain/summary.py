@@ -15,6 +15,7 @@ from functools import lru_cache
 from types import CodeType, FunctionType, ModuleType
 from typing import Any, NamedTuple
 
+from grail.contract.app_class.swaps import PARTIAL_SWAPS_MARK
 from grail.contract.app_class.utxo_classes import Held
 from grail.contract.datatypes.declarations.methods import is_action, is_invariant
 from grail.contract.datatypes.declarations.metrics import MetricMethod
@@ -254,6 +255,8 @@ class _CopyWalk(_Walk):
         return super()._describe_class(class_)
 
     def _is_covered(self, name: str, member: object) -> bool:
+        if name == PARTIAL_SWAPS_MARK:  # `PlainApp` adds it, if the class has a swap
+            return False
         return super()._is_covered(name, member) and not is_invariant(
             source.unwrap_function(member)
         )
