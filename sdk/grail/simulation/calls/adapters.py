@@ -21,10 +21,11 @@ from grail.contract.compiled.description_checks.sales import list_swap_sales
 from grail.contract.datatypes.abi.types import prefix_errors
 from grail.contract.pipeline.pooled_compiler import describe
 from grail.contract.pooled_app import PooledApp
+from grail.errors import InvalidInput
 from grail.payments.operation import require_idempotency_keys
 from grail.protocol.charms.app import script_fe
+from grail.simulation.compiling import is_edited
 from grail.simulation.engine import adapters
-from grail.simulation.engine.other_apps import check_app_fields
 from grail.simulation.engine.world import AppState, Deployed, World, make_random_contract
 from grail.simulation.guards import callee_checks
 from grail.simulation.reading.markets import build_market
@@ -32,18 +33,24 @@ from grail.simulation.reading.markets import build_market
 
 def build_adapter(world: World, exchange: AppState) -> PooledApp:
     """Return the argument of `deploy`. Raises `InvalidInput` for an unsuitable exchange."""
-    check_trial_trades(build_market(world, exchange, script_fe(TRIAL_SENDER)))
     exchange_class = exchange.app.plain.rules.app
     name = world.get_app_name(exchange.app)
+    if is_edited(exchange.app):
+        class_name = exchange_class.__name__
+        raise InvalidInput(
+            f"the adapter of {name} is compiled from its class, but {class_name} or a value that "
+            "it reads has been edited since the deploy",
+            hint=f"undo the edit, or deploy the exchange again from the current {class_name}",
+        )
+
+    check_trial_trades(build_market(world, exchange, script_fe(TRIAL_SENDER)))
     actions = [sale.method.name for sale in list_swap_sales(exchange.app.outline, name)]
     if may_pay_owner(exchange_class, actions):  # only then is it worth a compilation
         check_payees(describe(exchange_class, warns=False), name)
     adapter_class = make_adapter_class(exchange_class)
-    trial = Deployed(adapter_class, make_random_contract(), world.directory)
-    # A notebook may have edited the exchange's class since its deploy.
-    numbers = {EXCHANGE_FIELD: exchange.share_token}
-    check_app_fields(world, trial, numbers)
     if exchange.app.plain.uses_others:
+        trial = Deployed(adapter_class, make_random_contract(), world.directory)
+        numbers = {EXCHANGE_FIELD: exchange.share_token}
         check_callee_payees(partial(callee_checks.check_deploy, world, trial, numbers), name)
     fields: dict[str, Any] = {EXCHANGE_FIELD: world.directory.tokens[exchange.share_token]}
     return adapter_class(**fields)
