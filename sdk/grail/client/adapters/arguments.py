@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from grail.client.arguments.app_arguments import Arguments
@@ -15,6 +15,18 @@ def iter_exchange_arguments(arguments: Arguments) -> Iterator[tuple[str, int]]:
     for leaf in iter_input_leaves(arguments.types, arguments.private):
         if leaf.type is EXCHANGE and leaf.number:
             yield leaf.path, leaf.number
+
+
+def choose_adapter(adapters: Sequence[int], held_apps: Iterable[int]) -> int:
+    """Return the adapter that an exchange's name stands for in a call. The oldest comes first.
+
+    Two machines may have deployed one each at the same moment. An app that holds the younger one
+    compares its arguments with that one, so it gets that one.
+    """
+    oldest = adapters[0]
+    if len(adapters) == 1:
+        return oldest
+    return next((number for number in held_apps if number in adapters), oldest)
 
 
 def insert_adapters(arguments: Arguments, adapters: Mapping[int, int]) -> Arguments:

@@ -85,15 +85,17 @@ async def choose_adapter_class(exchange: AsyncDeployedApp) -> type[PooledApp]:
     from grail.apps.exchange.adapter import make_adapter_class  # these load the compiler
     from grail.client.adapters.suitability import check_payees, check_trial_trades
     from grail.client.orders.deploying import TRIAL_SENDER
+    from grail.contract.app_class.old_swaps import suggest_partial_swaps
 
     check_payees(exchange.description, exchange.name)
     check_trial_trades(build_circuit_market(exchange, exchange.get_chain_state(), TRIAL_SENDER))
     class_name = exchange.description.name
     if (exchange_class := await find_exchange_class(exchange)) is None:
+        upgrade_step = suggest_partial_swaps(list_exchange_classes_named(class_name))
         raise InvalidInput(
             f"the adapter of {exchange.name} is compiled from its class, but this program has no "
             f"class {class_name} with the same rules",
-            hint=f"import {class_name} as it was deployed. In a shell, first run "
+            hint=f"{upgrade_step}import {class_name} as it was deployed. In a shell, first run "
             f"`grail app adapt {exchange.name} --class FILE:{class_name}`",
         )
     return make_adapter_class(exchange_class)
@@ -147,7 +149,10 @@ async def read_adapter(wallet: Payer, exchange: AsyncDeployedApp) -> Deployment:
 
 
 async def plan_adapter(session: Session, adapter: Deployment) -> AdapterTerms:
-    """Store a compiled adapter, and look for an app with exactly its rules, keys and exchange."""
+    """Store a compiled adapter, and look for an app with exactly its rules, keys and exchange.
+
+    Raises `ChainFull` if the only such app is another user's, and is not in a block yet.
+    """
     vk = adapter.description.compiled.vk
     handle = AsyncDeployedApp(session, adapter.description, Contract(bytes(32), vk))
     await store_app(handle, adapter, is_repeat=False)
@@ -156,4 +161,6 @@ async def plan_adapter(session: Session, adapter: Deployment) -> AdapterTerms:
     if (existing := known_adapters.find_adapter(session, exchange, [vk])) is not None:
         await stored_apps.ensure_apps_stored(session, [existing])
         known_adapters.give_name(session, exchange, existing)
+    else:
+        known_adapters.check_no_adapter_pending(session, exchange, vk)
     return AdapterTerms(str(exchange.token.fe), vk, None if existing is None else existing.identity)

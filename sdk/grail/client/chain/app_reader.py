@@ -6,7 +6,7 @@ from grail.runtime.lazy_imports import NON_STANDARD_MODULES
 
 __lazy_modules__ = NON_STANDARD_MODULES
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property, partial
@@ -25,10 +25,12 @@ from grail.client.app_coins import (
 from grail.client.app_results import Renamed
 from grail.client.apps.amount_declarations import load_declarations, read_declarations
 from grail.client.arguments.app_arguments import ArgumentReader, Arguments, CoinHandle
-from grail.client.chain.apps import known_adapters, opening, owners, related_apps
+from grail.client.chain.apps import app_values, known_adapters, opening, owners, related_apps
 from grail.client.chain.maps.index import load_trees_at
 from grail.client.chain.prices.feeds import StoredPrices
 from grail.client.chain.stolen_funds import is_destroyed
+from grail.client.guards.held_apps import iter_held_apps
+from grail.client.guards.leaf_values import read_state_fields
 from grail.client.prices.feed import CalleeFeeds, PriceFeed
 from grail.client.prices.forwarding import find_forwarded_prices
 from grail.contract.app_class.call import STATE
@@ -105,7 +107,9 @@ class AppReader:
             get_declarations=lambda: self._amount_declarations,
             price_backend=StoredPrices(session, lambda: self.contract),
             callee_feeds=CalleeFeeds(find_forwarded_prices, self._open_callee_feed),
-            resolve_exchange=partial(known_adapters.resolve_exchange, session, description),
+            resolve_exchange=partial(
+                known_adapters.resolve_exchange, session, description, self._iter_held_apps
+            ),
         )
         self._others: dict[Contract, AppReader] = {}
         self._opener = opening.make_opener(session, partial(AppReader, session))
@@ -319,6 +323,39 @@ class AppReader:
 
         if method.has_requests:
             await opening.fetch_missing_descriptions(self.session, dry_run)
+
+    async def check_app_arguments(
+        self, method: Method, arguments: Arguments, new_apps: Collection[int] = ()
+    ) -> None:
+        """Raise `InvalidInput` for an app among the arguments that lacks its type's actions.
+
+        `new_apps` are those that earlier steps of the same transaction deploy.
+        """
+
+        def is_exempt(number: int) -> bool:
+            return number in new_apps or number in self._iter_held_apps()
+
+        await app_values.check_app_arguments(
+            self.session, self.description, method, arguments.private, is_exempt
+        )
+
+    def _iter_held_apps(self) -> Iterator[int]:
+        """Yield the apps in this app's state, and then those in the main UTXOs of its callees."""
+        chain = self._load_state_or_undeployed()
+        if chain.pool is None:
+            return
+
+        def read_coin(app: AppOnChain, coin: Coin) -> tuple[int, Sequence[int]]:
+            state = coin.charms[app.contract.nft]
+            kind = state[0]
+            return kind, read_state_fields(app.description.coins[kind], state)
+
+        coins = [read_coin(chain, coin) for coin in (chain.pool, *self._find_guarded_coins())]
+        maps = [tree.entries for tree in chain.trees_at(chain.pool)]
+        yield from iter_held_apps(self.description, coins, maps)
+        for peer in chain.peers.values():
+            if peer.pool is not None:
+                yield from iter_held_apps(peer.description, [read_coin(peer, peer.pool)], ())
 
     def used_by(self, method: Method) -> list[Contract]:
         """The other apps whose main UTXOs a method may spend. Their users queue for these."""

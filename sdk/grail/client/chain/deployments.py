@@ -100,9 +100,10 @@ async def read_deployment(
     arguments = own_tokens.with_token_ids(parsed.arguments, placeholder_ids)  # until they exist
     app_fields = {field: type_ for field, type_ in description.apps.items() if field not in tokens}
     await related_apps.check_app_field_classes(
-        session, replace(description, apps=app_fields), arguments.private
+        session, app, replace(description, apps=app_fields), arguments.private
     )
     await related_apps.check_app_value_interfaces(session, app, arguments.private)
+    await handle.check_app_arguments(description.get_method(DEPLOY), arguments)  # those of `start`
     maps = await anyio.to_thread.run_sync(parsed.read_maps)
     maps = handle.reader.check_lists(maps, arguments)
     pays_in = first_entries.can_deploy_pay_in(description)

@@ -118,8 +118,8 @@ def find_dependencies(app: Description) -> dict[OwnerSlot, list[Dependency]]:
         program = read_program(path.raw)
         if _concerns_only_payee(path, program, empty):
             continue
-        payees = _trace_inputs(path, program, (payment.to for payment in path.payments))
-        fields = {_locate_field(each) for each in payees}
+        payees = trace_inputs(path, program, (payment.to for payment in path.payments))
+        fields = {locate_field(each) for each in payees}
         for slot, actions in dependencies.items():
             if slot.is_map:
                 key_width = count_elements(app.maps[slot.table].keys)
@@ -130,15 +130,16 @@ def find_dependencies(app: Description) -> dict[OwnerSlot, list[Dependency]]:
     return dependencies
 
 
-def _trace_inputs(
+def trace_inputs(
     path: ExecutionPath, program: ProgramReader, values: Iterable[Terms]
 ) -> set[Input]:
+    """Return the inputs of an execution path that flow into these values, not as conditions."""
     wires = (wire for terms in values for wire, _ in terms)
     indexes = program.trace_inputs(wires)
     return {each for index, each in enumerate(path.inputs) if index in indexes}
 
 
-def _locate_field(input_: Input) -> tuple[object, object] | None:
+def locate_field(input_: Input) -> tuple[object, object] | None:
     """Return the coin's kind and the field's index, if an input is a field before the call."""
     match input_:
         case Fact(number=Name.STATE, args=(side, kind, _, field)) if side == IN:
@@ -156,7 +157,7 @@ def _find_reads(path: ExecutionPath, slot: OwnerSlot, inputs: set[Input]) -> Ite
 
 def _is_shared(path: ExecutionPath, program: ProgramReader, key: Sequence[Terms]) -> bool:
     """Whether a key depends on nothing but the main UTXO's fields."""
-    fields = map(_locate_field, _trace_inputs(path, program, key))
+    fields = map(locate_field, trace_inputs(path, program, key))
     return all(field is not None and field[0] == 0 for field in fields)
 
 
@@ -183,7 +184,7 @@ def _find_empty_holdings(app: Description) -> set[Holding]:
                 holding = coin.kind, token
                 holdings.add(holding)
                 is_zero = dict(terms) == ({ONE: CARRIER} if token == SATS else {})
-                sources = set(map(_locate_holding, _trace_inputs(path, program, [terms])))
+                sources = set(map(_locate_holding, trace_inputs(path, program, [terms])))
                 is_unchanged = len(terms) == 1 and sources == {holding}
                 if not is_zero and not is_unchanged:
                     funded.add(holding)

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable
+
 from grail.apps.exchange import adapter as adapter_rules
+from grail.client.adapters.arguments import choose_adapter
 from grail.client.adapters.naming import make_unadapted_error
 from grail.contract.app_class.swaps import (
     EXCHANGE_FIELD,
@@ -53,17 +56,22 @@ def read_adapted_exchange(app: AppState) -> int | None:
 
 def find_adapter(world: World, exchange: AppState) -> AppState | None:
     """Return the exchange itself if it needs no adapter, or else its oldest one, if any."""
+    return next(iter(_list_adapters(world, exchange)), None)
+
+
+def _list_adapters(world: World, exchange: AppState) -> list[AppState]:
     if not needs_adapter(exchange):
-        return exchange
+        return [exchange]
     apps = world.apps.values()
-    return next((app for app in apps if read_adapted_exchange(app) == exchange.share_token), None)
+    return [app for app in apps if read_adapted_exchange(app) == exchange.share_token]
 
 
-def resolve_exchange(world: World, number: int) -> int:
+def resolve_exchange(world: World, iter_held_apps: Callable[[], Iterable[int]], number: int) -> int:
     """Return what an app stores for an exchange. Raises `InvalidInput` if it has no adapter."""
-    if (adapter := find_adapter(world, get_exchange_state(world, number))) is None:
+    adapters = _list_adapters(world, get_exchange_state(world, number))
+    if not adapters:
         raise make_unadapted_error(world.format_token(number))
-    return adapter.share_token
+    return choose_adapter([adapter.share_token for adapter in adapters], iter_held_apps())
 
 
 def make_rejection_error(world: World, rejection: Refusal) -> Unsatisfied:

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
 from typing import Any, NamedTuple
 
 from grail.client.arguments.app_arguments import ArgumentReader, Arguments, CoinHandle
 from grail.client.arguments.list_arguments import expand_signed_groups
+from grail.client.guards.app_values import AppArgument, check_app_argument, iter_app_arguments
+from grail.client.guards.held_apps import iter_held_apps
 from grail.client.prices.feed import CalleeFeeds, PriceFeed
 from grail.contract.app_class.escrow import get_hinted_escrows
 from grail.contract.app_class.utxo_classes import (
@@ -16,6 +18,7 @@ from grail.contract.app_class.utxo_classes import (
     get_hinted_coin_classes,
     list_coin_classes,
 )
+from grail.contract.compiled.description import Method
 from grail.contract.datatypes.abi import scalars
 from grail.contract.datatypes.abi.composites import NOTE_PART
 from grail.contract.datatypes.abi.types import AbiType, prefix_errors
@@ -26,6 +29,7 @@ from grail.contract.datatypes.signed.parameter import MessageType
 from grail.errors import InvalidInput
 from grail.protocol.charms.app import App, Contract
 from grail.simulation.engine.adapters import resolve_exchange
+from grail.simulation.engine.other_apps import find_state_by_token, get_field_app_state
 from grail.simulation.engine.prices import SimulatedPrices, StandingParts, find_forwarded
 from grail.simulation.engine.world import (
     AppState,
@@ -95,6 +99,18 @@ def _list_amount_tokens(world: World, app: Deployed, numbers: Iterable[int]) -> 
     return sorted(tokens[number] for number in candidates & world.tokens)
 
 
+def _iter_held_apps(world: World, app: Deployed) -> Iterator[int]:
+    """Yield the apps in an app's state, and then those in the main UTXOs of its callees."""
+    state = world.apps.get(app.key)
+    if state is None:  # before its deploy
+        return
+    coins = [state.pool, *(position.coin for position in state.coins.values())]
+    yield from iter_held_apps(app.outline, ((coin.kind, coin.fields) for coin in coins), state.maps)
+    for field in app.plain.apps:
+        callee = get_field_app_state(world, state, field)
+        yield from iter_held_apps(callee.app.outline, [(0, callee.pool.fields)], ())
+
+
 class SimulatedReader(ArgumentReader):
     """Reads arguments for an app of a simulation."""
 
@@ -116,10 +132,40 @@ class SimulatedReader(ArgumentReader):
             get_declarations=lambda: app.amount_declarations,
             price_backend=SimulatedPrices(world, app),
             callee_feeds=CalleeFeeds(partial(find_forwarded, app), open_callee_feed),
-            resolve_exchange=partial(resolve_exchange, world),
+            resolve_exchange=partial(resolve_exchange, world, partial(_iter_held_apps, world, app)),
         )
         self._world = world
+        self._app = app
         self._plain_app = app.plain
+
+    def read(
+        self,
+        method: Method,
+        given: Sequence[object],
+        named: Mapping[str, object],
+        *,
+        allow_max: bool = False,
+    ) -> Arguments:
+        """Also raises `InvalidInput` if an action gets an app without the actions of its type."""
+        arguments = super().read(method, given, named, allow_max=allow_max)
+        if method.is_action:
+            hints = self._plain_app.methods[method.name].types
+            for argument in iter_app_arguments(method, arguments.private, hints):
+                self._check_app_argument(method, argument)
+        return arguments
+
+    def _check_app_argument(self, method: Method, argument: AppArgument) -> None:
+        world = self._world
+        other = find_state_by_token(world, argument.number)
+        if other is None:  # a fork lacks its class, or an earlier step is about to deploy it
+            return
+        offers = [offer.text for offer in other.app.plain.layout.offers.values()]
+        try:
+            check_app_argument(method.name, argument, world.format_token(argument.number), offers)
+        except InvalidInput:
+            # This search comes last, since it reads the whole state.
+            if argument.number not in _iter_held_apps(world, self._app):
+                raise
 
     def _get_plain_app(self) -> Any:
         return self._plain_app

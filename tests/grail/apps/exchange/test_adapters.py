@@ -19,7 +19,14 @@ from grail.apps.exchange.adapter import make_adapter_class
 from grail.client.chain.apps import known_adapters
 from grail.client.chain.multipart_deploys import MultipartDeploy
 from grail.contract.pipeline.pooled_compiler import describe
-from grail.errors import Incorrect, InsufficientFunds, InvalidInput, Unavailable, Unsatisfied
+from grail.errors import (
+    ChainFull,
+    Incorrect,
+    InsufficientFunds,
+    InvalidInput,
+    Unavailable,
+    Unsatisfied,
+)
 
 
 def make_buyer(exchange="SHOP"):
@@ -215,17 +222,79 @@ def test_the_oldest_of_two_adapters_counts(net):
     assert alice.adapt("SHOP").contract == first.contract
 
 
-def test_another_users_unconfirmed_adapter_is_not_used():
+class Staking(grail.PooledApp):
+    stakes: Map[grail.Exchange, U64] = Map(capacity=3)
+
+    @action
+    def stake(self, _tx: Call, exchange: grail.Exchange, amount: U64):
+        self.stakes[exchange] += amount
+
+
+def test_an_app_with_a_younger_adapter_takes_its_exchange_by_name(either):
+    alice = open_shops(either)
+    adapter_class = make_adapter_class(Shop)
+    older, younger = (alice.deploy(adapter_class(exchange="SHOP")) for _ in range(2))
+    assert alice.adapt("SHOP").contract == older.contract
+
+    buyer = alice.deploy(make_buyer(younger))
+    alice.use(buyer.switch("SHOP"))
+    assert buyer.state.exchange.adapter == younger.token
+
+    staking = alice.deploy(Staking)
+    alice.use(staking.stake(younger, 3))
+    alice.use(staking.stake("SHOP", 4))
+    assert staking.state.stakes["SHOP"] == 7
+
+    assert alice.deploy(make_buyer()).state.exchange.adapter == older.token
+
+
+@pytest.mark.parametrize("confirms", [True, False])
+def test_a_deploy_waits_one_block_for_another_users_adapter(confirms):
     with grail.local(1, 1, proofs=False) as net:
         alice = swap_apps.issue_tokens(net)
         net.mine()
         shop = open_shop(alice)
         net.mine()
-        adapter = alice.adapt(shop)
-        vks = [adapter.contract.vk]
-        assert known_adapters.find_adapter(net.session, shop.contract, vks) == adapter.contract
-        with patch.object(net.session.outbox, "get", return_value=None):
-            assert known_adapters.find_adapter(net.session, shop.contract, vks) is None
+        adapter = net.wallet("bob").adapt(shop, fee_rate=2)
+        [adapter_txid] = net.session.ledger.unconfirmed_txids
+
+        outbox = net.session.outbox
+        get_record = outbox.get
+
+        def hide_adapter(txid):  # as on another machine than bob's
+            return None if txid == adapter_txid else get_record(txid)
+
+        with patch.object(outbox, "get", hide_adapter):
+            for call in lambda: alice.deploy(make_buyer()), lambda: alice.adapt(shop):
+                with pytest.raises(ChainFull, match="SHOP") as error:
+                    call()
+                assert "net.mine()" in error.value.hint
+            assert net.session.ledger.unconfirmed_txids == (adapter_txid,)
+
+            net.mine(min_fee_rate=None if confirms else 100)
+            buyer = alice.deploy(make_buyer())
+        assert (buyer.state.exchange.adapter == adapter.token) == confirms
+
+
+RATE = 1
+
+
+class RatedShop(Shop):
+    def _trade(self, tx, give, amount, get):
+        tx.pay_in(give, amount)
+        tx.pay_out(get, amount // RATE)
+
+
+def test_an_edited_exchange_gets_no_adapter_until_the_edit_is_undone(sim, monkeypatch):
+    alice = sim.wallet("alice")
+    open_shop(alice, shop=RatedShop)
+    with monkeypatch.context() as edit:
+        edit.setitem(globals(), "RATE", 2)
+        with pytest.raises(InvalidInput, match=r"^the adapter of SHOP.*RatedShop.*edited"):
+            alice.adapt("SHOP")
+        with pytest.raises(InvalidInput, match=r"^deploy: exchange: the adapter of SHOP"):
+            alice.deploy(make_buyer())
+    assert alice.use(alice.deploy(make_buyer()).buy(8)).returned == 8
 
 
 class TokenBasket(Basket):
