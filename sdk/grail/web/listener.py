@@ -25,12 +25,38 @@ TRIES = 20
 
 STOP_SECONDS = 5.0
 
+GRACE_SECONDS = 1
+"""The time that running requests get when the server stops."""
+
 
 class Closeable(Protocol):
     """A socket, or an object that owns some."""
 
     def close(self) -> None:
         """Close it."""
+
+
+class _ClosingServer(uvicorn.Server):
+    """A server that leaves no connection open. uvicorn relies on the end of the process."""
+
+    async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
+        """Stop accepting, give the requests their grace period, and drop what is still open."""
+        loop = asyncio.get_running_loop()
+        for listener in sockets or ():
+            loop.remove_reader(listener)
+
+        # uvicorn closes only the connections that it knows. asyncio reports an accepted one two
+        # steps of the loop later: the first creates its transport, the second calls its protocol.
+        await asyncio.sleep(0)
+        await asyncio.sleep(0)
+        await super().shutdown(sockets)
+
+        # uvicorn has cancelled the slow requests, which may still send their last response.
+        if self.server_state.tasks:
+            await asyncio.wait(self.server_state.tasks, timeout=GRACE_SECONDS)
+        for server in self.servers:
+            server.abort_clients()  # such as a client that reads no more of its response
+        await asyncio.sleep(0)  # a transport closes its socket in the next step
 
 
 def start_server(
@@ -50,9 +76,9 @@ def start_server(
         lifespan="off",
         server_header=False,
         proxy_headers=False,
-        timeout_graceful_shutdown=1,
+        timeout_graceful_shutdown=GRACE_SECONDS,
     )
-    server = uvicorn.Server(config)
+    server = _ClosingServer(config)
     thread = threading.Thread(
         target=_run_server, args=(server, listeners), name="grail page", daemon=True
     )
