@@ -1,4 +1,4 @@
-"""Work that 0.15.0 left unfinished on a network continues: see `networks.py` in its record."""
+"""Work that a release left unfinished on a network continues: see `networks.py` in its record."""
 
 import json
 
@@ -31,7 +31,8 @@ def list_orders(market):
     ]
 
 
-def test_a_served_market_continues_with_its_next_orders_and_its_agents_wallet():
+@pytest.mark.parametrize("release", [RELEASE, "6447395"])
+def test_a_served_market_continues_with_its_next_orders_and_its_agents_wallet(release):
     sim = grail.simulate()
     alice = sim.wallet("alice")
     for token in ("GOLD", "USD"):
@@ -39,7 +40,7 @@ def test_a_served_market_continues_with_its_next_orders_and_its_agents_wallet():
     alice.create_pool("GOLD", 10**9, "USD", 2 * 10**9, name="POOL")
     simulated = make_market(sim).run(4, progress=False)
 
-    with open_network(RELEASE, "served market") as net:
+    with open_network(release, "served market") as net:
         wallet_names = [wallet.name for wallet in net.wallets()]
         market = make_market(net)
         with market.serve(net.existing("dora").keep()) as keeper:

@@ -50,12 +50,29 @@ def capture_network(net) -> dict:
 
 
 def write_networks(networks: dict[str, dict], file: Path) -> None:
-    file.write_bytes(lzma.compress(json.dumps(networks).encode()))
+    """Write captured networks. A file that equals the previous network's is stored as null."""
+    records = {}
+    previous_files = {}
+    for name, network in networks.items():
+        files = {
+            path: None if data == previous_files.get(path) else data
+            for path, data in network["files"].items()
+        }
+        records[name] = network | {"files": files}
+        previous_files = network["files"]
+    file.write_bytes(lzma.compress(json.dumps(records).encode()))
 
 
 @cache
 def read_networks(release: str) -> dict[str, dict]:
-    return json.loads(lzma.decompress((RECORDS / release / "networks.json.xz").read_bytes()))
+    """Return the networks of a release's record by their names, each with all of its files."""
+    networks = json.loads(lzma.decompress((RECORDS / release / "networks.json.xz").read_bytes()))
+    previous_files = {}
+    for network in networks.values():
+        files = network["files"]
+        files |= {path: previous_files[path] for path, data in files.items() if data is None}
+        previous_files = files
+    return networks
 
 
 def open_network(release: str, name: str):
@@ -70,6 +87,8 @@ def open_network(release: str, name: str):
     with patch.multiple(genesis, configure=load_chain, deploy=AsyncMock()):
         net = start_network()
     net.network.store.restore(_build_store(record))
+    for bundle in net.session.known_apps.bundles():  # a session reads these only when it starts
+        net.session.ledger.add_bundle(bundle)
     net.read_again()
     return net
 
