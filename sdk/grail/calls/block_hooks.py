@@ -7,7 +7,14 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import NamedTuple
 
-_PAUSED = ContextVar("whether blocks start no hooks", default=False)
+
+class _Pause(NamedTuple):
+    """A stretch of code whose blocks start no hooks. See `pause_hooks`."""
+
+    is_automated: bool
+
+
+_PAUSED = ContextVar[_Pause | None]("why blocks start no hooks", default=None)
 
 
 class KeeperHook(NamedTuple):
@@ -20,9 +27,12 @@ class KeeperHook(NamedTuple):
 
 
 @contextmanager
-def pause_hooks() -> Iterator[None]:
-    """Run no hooks for blocks mined inside the `with` statement, as by a keeper's own calls."""
-    reset_token = _PAUSED.set(True)
+def pause_hooks(*, is_automated: bool = False) -> Iterator[None]:
+    """Run no hooks for blocks mined inside the `with` statement, as by a keeper's own calls.
+
+    `is_automated` says that the statement runs a keeper's round or a market's step.
+    """
+    reset_token = _PAUSED.set(_Pause(is_automated or is_in_automated_call()))
     try:
         yield
     finally:
@@ -31,7 +41,13 @@ def pause_hooks() -> Iterator[None]:
 
 def are_paused() -> bool:
     """Return whether the caller runs inside `pause_hooks`."""
-    return _PAUSED.get()
+    return _PAUSED.get() is not None
+
+
+def is_in_automated_call() -> bool:
+    """Return whether the caller runs in a keeper's round or in a market's step."""
+    pause = _PAUSED.get()
+    return pause is not None and pause.is_automated
 
 
 class BlockHooks(dict[bytes, KeeperHook]):
@@ -47,13 +63,13 @@ class BlockHooks(dict[bytes, KeeperHook]):
 
     def after_block(self) -> None:
         """Run each keeper's block handlers once, unless hooks are paused."""
-        if self and not _PAUSED.get():
+        if self and not are_paused():
             for hook in [*self.values()]:
                 hook.after_block()
 
     def mine(self, blocks: int, mine: Callable[[int], object]) -> None:
         """Let `mine` make this many blocks: one by one while there are keepers."""
-        while blocks > 1 and self and not _PAUSED.get():
+        while blocks > 1 and self and not are_paused():
             mine(1)
             self.after_block()
             blocks -= 1

@@ -270,7 +270,7 @@ class Keeper(StaysHere, Renderable):
             previous_outage = self._outage
             self._outage = ""
             self._interruption = None
-            with block_hooks.pause_hooks():
+            with block_hooks.pause_hooks(is_automated=True):
                 outcome = self._run_catching_errors(self._itself, self._run_handlers)
             if self._outage and (self._log or not previous_outage):
                 self._log_line(f"waiting: {self._outage}", urgent=True)

@@ -105,6 +105,14 @@ def measure_trade_loss(
     return loss
 
 
+def is_purchase(arguments: Mapping[str, int], flows: Mapping[str, int]) -> bool:
+    """Whether a call's arguments fix its one output, and leave its payment to the price."""
+    outputs = [units for units in flows.values() if units > 0]
+    numbers = set(arguments.values())
+    fixes_payment = any(-units in numbers for units in flows.values() if units < 0)
+    return len(outputs) == 1 and outputs[0] in numbers and not fixes_payment
+
+
 def find_trade_parameter(app: Description, action: str) -> str:
     """Return the name of an action's amount, if the app's `Trades` names that action; else ""."""
     pairs = [] if app.trades is None else resolve_pairs(app, app.trades)

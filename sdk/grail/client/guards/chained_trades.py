@@ -1,7 +1,8 @@
 """The bound on price impact for the steps of one transaction.
 
-Steps that pay each other's output have one bound together. A limit replaces the bound of the steps
-whose output leads to it, and a cycle that gains needs none. Tokens connect the steps, and not their
+Steps that pay each other's output have one bound together. A minimum replaces the bound of the
+sales whose output leads to it, and a maximum that of the purchases that it pays for. A cycle that
+gains needs neither. `price_limits` says which limits count. Tokens connect the steps, and not their
 order or their linked amounts: a step may spend what a later one gives.
 
 Each loss is measured from the prices before the block, and equal trades in the same pools count as
@@ -17,6 +18,7 @@ from fractions import Fraction
 from typing import NamedTuple
 
 from grail.apps.pool.price_impact import TradeLoss, format_loss, is_loss_too_high
+from grail.client.guards.price_limits import PriceLimits
 from grail.client.together.receipts import sum_by_token
 from grail.display import format_amount
 from grail.display.amounts import format_short_amount
@@ -34,6 +36,7 @@ class BlockTrade:
     - `has_minimum`: whether the call has its own `min_out`.
     - `can_reject`: whether a high loss rejects the block, or only warns.
     - `pools`: the apps of the steps.
+    - `is_purchase`: whether the user has fixed the output, and not the payment.
     """
 
     steps: range
@@ -41,6 +44,7 @@ class BlockTrade:
     has_minimum: bool = False
     can_reject: bool = True
     pools: tuple[Contract, ...] = ()
+    is_purchase: bool = False
 
 
 @dataclass(frozen=True, eq=False)
@@ -62,7 +66,8 @@ class _TradeNode:
 class ChainedLoss(NamedTuple):
     """The `loss` of the last of some `steps`, with the losses of those that lead to it.
 
-    `results` has the tokens that these steps lead to, with the units that the block gives of each.
+    `results` has the tokens whose limits would cover these steps, with the units that the block
+    gives of each; negative if it pays them.
     """
 
     loss: TradeLoss
@@ -88,17 +93,9 @@ class ChainedLoss(NamedTuple):
         hints = ["trade less at a time"]
         if self.results:
             minimums = ", ".join(f'"{token}": {units}' for token, units in self.results.items())
-            hints.append(f"limit the output with at_least={{{minimums}}} or --at-least")
+            hints.append(f"state a limit near at_least={{{minimums}}} or --at-least")
         hints.append(ACCEPT_LOSS_HINT.format(loss=self.loss.basis_points))
         return self.loss.make_error("; or ".join(hints), self.describe())
-
-
-def is_step_limited(gets: Mapping[str, int], at_least: Mapping[str, int]) -> bool:
-    """Whether `at_least` has a minimum for a step's output, or a maximum for its payment."""
-    return any(
-        gets.get(token, 0) < 0 if minimum < 0 else gets.get(token, 0) > 0
-        for token, minimum in at_least.items()
-    )
 
 
 def find_chained_loss(
@@ -108,6 +105,17 @@ def find_chained_loss(
     slippage: int,
 ) -> ChainedLoss | None:
     """Return the highest loss that no limit covers, if it is above the bound and `slippage`."""
+    highest = find_highest_loss(step_gets, trades, at_least)
+    is_too_high = highest is not None and is_loss_too_high(highest.loss.basis_points, slippage)
+    return highest if is_too_high else None
+
+
+def find_highest_loss(
+    step_gets: Sequence[Mapping[str, int]],
+    trades: Sequence[BlockTrade],
+    at_least: Mapping[str, int],
+) -> ChainedLoss | None:
+    """Return the highest loss that no limit covers, however small."""
     if not any(trade.loss for trade in trades):
         return None
     nodes = _build_nodes(step_gets, trades)
@@ -117,27 +125,38 @@ def find_chained_loss(
         paid.update({token: -node.gets[token] for token in node.inputs})
     # A limit on a small part of an output says little about the rest.
     passed_on = {token for token, units in given.items() if paid[token] >= units // 2}
-    minimums = {token: units for token, units in at_least.items() if units >= 0}
+    followers = {node: _list_followers(node, nodes, passed_on) for node in nodes}
+    limits = PriceLimits.from_steps(step_gets, at_least)
+
+    def list_wallet_payments(node: _TradeNode) -> set[str]:
+        """Return the wallet's tokens that pay for the purchases that lead to a node."""
+        purchases = (each for each in nodes if each.trade.is_purchase and node in followers[each])
+        return {token for each in purchases for token in each.inputs} & limits.paid_tokens
+
+    def list_results(node: _TradeNode) -> set[str]:
+        return {token for later in followers[node] for token in later.outputs}
 
     def is_covered(node: _TradeNode) -> bool:
-        leads_to_limit = any(
-            later.trade.has_minimum or is_step_limited(later.gets, minimums)
-            for later in _list_followers(node, nodes, passed_on)
-        )
-        return leads_to_limit or _is_in_gaining_cycle(node, nodes, given)
+        if any(later.trade.has_minimum for later in followers[node]):
+            return True
+        if node.trade.is_purchase and (payments := list_wallet_payments(node)):
+            is_limited = payments <= limits.maximums
+        else:
+            is_limited = not limits.minimums.isdisjoint(list_results(node))
+        return is_limited or _is_in_gaining_cycle(node, nodes, given)
 
     uncovered = [node for node in nodes if not is_covered(node)]
     losses = _sum_equal_trades(_iter_chained_losses(uncovered, paid, given))
-    worst = max(losses, key=lambda each: each[1].basis_points, default=None)
-    if worst is None or not is_loss_too_high(worst[1].basis_points, slippage):
+    highest = max(losses, key=lambda each: each[1].basis_points, default=None)
+    if highest is None:
         return None
-    node, loss, steps = worst
-    followers = _list_followers(node, nodes, passed_on)
-    results = {
-        token: given[token] - paid[token]
-        for token in given
-        if given[token] > paid[token] and any(token in later.outputs for later in followers)
-    }
+
+    # The limits that would cover these steps, for the hint.
+    node, loss, steps = highest
+    tokens = list_wallet_payments(node)
+    if not (node.trade.is_purchase and tokens):
+        tokens |= {token for token in list_results(node) if given[token] > paid[token]}
+    results = {token: given[token] - paid[token] for token in sorted(tokens)}
     return ChainedLoss(loss, steps, results)
 
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import NamedTuple, Self
 
-from grail.apps.pool.price_impact import TradeLoss
+from grail.apps.pool.price_impact import TradeLoss, is_loss_too_high
 from grail.apps.pool.stated_limits import check_minimum_scale
 from grail.calls.user_warnings import warn
 from grail.client.guards.call_losses import CallLoss
@@ -18,8 +18,8 @@ from grail.client.guards.chained_trades import (
     BlockTrade,
     ChainedLoss,
     find_chained_loss,
-    is_step_limited,
 )
+from grail.client.guards.price_limits import is_close_minimum
 from grail.client.guards.trade_limits import (
     CALL_AGAIN_HINT,
     CAUSE_OTHERS_FASTER,
@@ -31,6 +31,7 @@ from grail.client.guards.trade_limits import (
     format_missed_limit_hint,
     make_stale_error,
 )
+from grail.client.liquidity.guards import DepositLoss
 from grail.client.together.receipts import (
     Gain,
     add_carrier_sats,
@@ -52,7 +53,9 @@ SENDER = ""
 
 AT_LEAST_HINT = "nothing was sent: lower at_least=, or wait for a better price"
 
-_LARGE_STEP_HINT = f"give together a limit: at_least= or --at-least, or {ACCEPT_LOSS_HINT}"
+_LARGE_STEP_HINT = (
+    f"state a limit near the block's result with at_least= or --at-least; or {ACCEPT_LOSS_HINT}"
+)
 
 
 def assume_cause(expected: Quoted, current: Quoted) -> str:
@@ -166,10 +169,10 @@ class TotalLimits:
     without_unit: frozenset[str] = frozenset()
     trades: tuple[BlockTrade, ...] = ()
 
-    @property
-    def has_minimum(self) -> bool:
-        """Whether `at_least` has a minimum. Only the last step shows which steps lead to it."""
-        return any(minimum >= 0 for minimum in self.at_least.values())
+    def may_cover_trade(self, *, is_purchase: bool) -> bool:
+        """Whether `at_least` may replace a trade's bound. Only the last step shows if it does."""
+        has_minimum = any(minimum >= 0 for minimum in self.at_least.values())
+        return has_minimum or (is_purchase and bool(self.at_least))
 
     def add_trade(self, trade: BlockTrade) -> Self:
         """Return limits that check this trade with all other steps."""
@@ -182,35 +185,58 @@ class TotalLimits:
         gets: Mapping[str, int],
         measure_loss: Callable[[], CallLoss],
         measure_from_start: Callable[[], CallLoss] | None = None,
+        *,
+        is_previewed: bool = False,
     ) -> Self:
-        """Raise or warn as `wallet.use` does, unless later steps may lead to a minimum.
+        """Raise or warn as `wallet.use` does, unless a limit on the sum may cover the step.
 
         If earlier steps have changed the app, `measure_from_start` uses its price before the block.
+        A preview accepts a loss above the bound. A smaller one counts in the block's sum.
         """
-        paid_tokens = [name for name, units in gets.items() if units < 0 and name != "sats"]
-        if len(paid_tokens) < 2:
-            is_accepted = is_step_limited(gets, self.at_least)
-        else:  # at a false price, a deposit pays less of one token, and more of the other
-            is_accepted = all(self.at_least.get(name, 0) < 0 for name in paid_tokens)
-        if is_accepted:
-            return self
-        minimums = {token: units for token, units in self.at_least.items() if units >= 0}
-        is_limited = is_step_limited(gets, minimums)
         call = measure_loss()
         slippage = self.slippage or 0
         if not isinstance(call.loss, TradeLoss):
-            # If a deposit names only its shares, a minimum of them does not limit their cost.
-            if not is_limited or (call.loss is not None and not call.loss.has_offers):
+            if not is_previewed and not self._limits_deposit(gets, call.loss):
                 call.check(slippage, ACCEPT_LOSS_HINT)
             return self
-        if not self.has_minimum and call.format_warning(slippage):
-            call.check(slippage, _LARGE_STEP_HINT)
+
+        if is_previewed and is_loss_too_high(call.loss.basis_points):
             return self
+        may_be_covered = is_previewed or self.may_cover_trade(is_purchase=call.is_purchase)
+        if not may_be_covered and call.format_warning(slippage):
+            has_output = any(units > 0 for units in gets.values())
+            call.check(slippage, _LARGE_STEP_HINT if has_output else ACCEPT_LOSS_HINT)
+            return self
+
         loss = call.loss
         if measure_from_start and isinstance(total_loss := measure_from_start().loss, TradeLoss):
             loss = total_loss
-        trade = BlockTrade(range(step, step + 1), loss, can_reject=call.can_reject, pools=(app,))
+        trade = BlockTrade(
+            range(step, step + 1),
+            loss,
+            can_reject=call.can_reject,
+            pools=(app,),
+            is_purchase=call.is_purchase,
+        )
         return self.add_trade(trade)
+
+    def _limits_deposit(self, gets: Mapping[str, int], loss: DepositLoss | None) -> bool:
+        """Whether `at_least` limits the price of a deposit's shares.
+
+        A deposit of offered amounts needs a minimum of shares. One that names its shares needs a
+        maximum of each token: at a false price, it pays less of one, and more of the other.
+        """
+        has_minimum = any(
+            units > 0 and is_close_minimum(self.at_least.get(token, 0), units)
+            for token, units in gets.items()
+        )
+        paid_tokens = [name for name, units in gets.items() if units < 0 and name != "sats"]
+        has_maximums = bool(paid_tokens) and all(
+            self.at_least.get(name, 0) < 0 for name in paid_tokens
+        )
+        if loss is None:  # it can only get the warning of a lopsided deposit
+            return has_minimum or has_maximums
+        return has_minimum if loss.has_offers else has_maximums
 
     def _find_chained_loss(self, gains: Sequence[Gain], *, can_reject: bool) -> ChainedLoss | None:
         trades = [trade for trade in self.trades if trade.can_reject or not can_reject]
@@ -253,6 +279,7 @@ class TotalLimits:
         """Raise `Refused` if unsent steps miss a minimum, or lose over a tenth without one."""
         if (missed := self.find_missed_minimum(gains)) is None:
             if loss := self._find_chained_loss(gains, can_reject=True):
+                self.check_minimum_scales(gains, labels)  # a missing unit is the likelier mistake
                 raise loss.make_error()
             return
         step, name, units, minimum = missed

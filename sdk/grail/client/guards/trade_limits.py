@@ -92,6 +92,7 @@ class Written:
     action opens, if any. `counters` has the app's numbers that the action raises by one.
     `is_update_assumed` says that only the entry's existence is known, as in a simulation.
     `equal_fields` has the app's fields with this number, as after `entry_price = self.price`.
+    `names_sender` says that the entry's key, its old value or its new value names the sender.
     """
 
     value: Any
@@ -104,6 +105,7 @@ class Written:
     counters: Mapping[str, int] = field(default_factory=dict, compare=False)
     is_update_assumed: bool = field(default=False, compare=False)
     equal_fields: frozenset[str] = field(default=frozenset(), compare=False)
+    names_sender: bool = field(default=False, compare=False)
 
     def is_renumbered(self, current: Written, old_number: object, new_number: object) -> bool:
         """Whether two numbers end with the serials of two writes, and are otherwise the same."""
@@ -151,6 +153,7 @@ class Quoted:
     - `taken`: what each callee takes from its caller, for itself and for those whom it pays.
     - `closed`: if the action only closes coins of the sender, the numbers in these coins, and in
       the entries that it empties.
+    - `has_own_coins`: whether the call takes or opens a coin that is not another owner's.
     - `has_decimals`: whether a coin of the call holds or names a token with decimals.
     - `prices`: the values of the call's signed prices.
     - `risks`: the risks of which a preview has warned (`call_risks`).
@@ -169,6 +172,7 @@ class Quoted:
     has_decimals: bool = field(default=False, compare=False, repr=False)
     prices: tuple[int, ...] = field(default=(), compare=False, repr=False)
     risks: tuple[str, ...] = field(default=(), compare=False, repr=False)
+    has_own_coins: bool = field(default=False, compare=False, repr=False)
 
     @classmethod
     def of(cls, planned: Planned, views: CoinViews) -> Quoted:
@@ -230,6 +234,7 @@ class Quoted:
             written={**self.written, **{f"{k} of {name}": w for k, w in part.written.items()}},
             taken={**self.taken, **{(name, token): n for (_, token), n in part.taken.items()}},
             has_decimals=self.has_decimals or part.has_decimals,
+            has_own_coins=self.has_own_coins or part.has_own_coins,
         )
 
     def is_partly_filled(self, now: Quoted) -> bool:
@@ -491,8 +496,16 @@ def quote_app_changes(
     }
     denominations = get_denominations(changes.main_utxo_after.holds)
     has_decimals = bool(format_units_note(*changes.before, *changes.after))
+    guarded_coins = *changes.before[1:], *changes.after[1:]
     quote = Quoted(
-        height, own, others, fields, written, denominations=denominations, has_decimals=has_decimals
+        height,
+        own,
+        others,
+        fields,
+        written,
+        denominations=denominations,
+        has_decimals=has_decimals,
+        has_own_coins=any(_may_belong_to(coin, sender) for coin in guarded_coins),
     )
     if passed_on is not None:
         taken = Counter[tuple[str, str]]()
@@ -547,6 +560,12 @@ def _find_equal_fields(changes: CoinChanges, write: Written) -> frozenset[str]:
 
 def _has_owner_field(coin: CoinView, owner: int) -> bool:
     return any(isinstance(v, OwnerName) and v.number == owner for v in coin.fields.values())
+
+
+def _may_belong_to(coin: CoinView, owner: int) -> bool:
+    """Whether a coin names this owner, or none, as one does that a secret unlocks."""
+    names_an_owner = any(isinstance(value, OwnerName) for value in coin.fields.values())
+    return not names_an_owner or _has_owner_field(coin, owner)
 
 
 def _quote_call_changes(call: Planned | Called, views: CoinViews, sender: bytes) -> Quoted:
@@ -676,9 +695,10 @@ def iter_written_leaves(
     entry = entry_name(shape, key, lambda column, number: column.abi.to_python(number, names))
     key_leaves = list(iter_row_leaves(shape.keys, key))
     is_own = sender in collect_numbers(key_leaves, OWNER)
-    old_leaves = iter_row_leaves(shape.values, old_row or shape.zeros)
+    old_leaves = list(iter_row_leaves(shape.values, old_row or shape.zeros))
     old_values = {leaf.path: decode_leaf(leaf, names) for leaf in old_leaves}
-    new_leaves = iter_row_leaves(shape.values, new_row or shape.zeros)
+    new_leaves = list(iter_row_leaves(shape.values, new_row or shape.zeros))
+    names_sender = is_own or sender in collect_numbers([*old_leaves, *new_leaves], OWNER)
     # With the flags last, a message about the first difference names the value itself.
     for leaf in sorted(new_leaves, key=lambda leaf: leaf.is_presence_flag):
         value = decode_leaf(leaf, names)
@@ -694,6 +714,7 @@ def iter_written_leaves(
             place=(app, shape.name, leaf.path),
             key=[key_leaf.number for key_leaf in key_leaves],
             is_update_assumed=updated_paths is None,
+            names_sender=names_sender,
         )
         suffix = f".{leaf.path}"
         if len(shape.values) == 1 and leaf.path == shape.values[0].name:

@@ -11,7 +11,8 @@ from grail.client.async_app import Preview
 from grail.client.exchanges.market import Quotes, get_pair_sales
 from grail.client.exchanges.paths import build_hops, quote_path
 from grail.client.exchanges.swap_order import Order
-from grail.client.guards.chained_trades import BlockTrade, is_step_limited
+from grail.client.guards.chained_trades import BlockTrade
+from grail.client.guards.price_limits import is_close_minimum
 from grail.client.guards.total_limits import MinimumOutput, TotalLimits
 from grail.client.together.checks import check_path_fits_one_swap, reject_options_of_the_whole
 from grail.client.together.linked import Linked, Source, get_formula
@@ -142,23 +143,27 @@ class SwapSteps:
         steps = range(last_step + 1 - len(order.pools), last_step + 1)
         if order.accepted_loss >= ANY_LOSS:
             return limits.add_trade(BlockTrade(steps, has_minimum=not order.buying))
-        is_cycle_limited = quote.is_cycle and self._names[0] in limits.at_least
-        if is_cycle_limited or is_step_limited(self.summarize().gets, limits.at_least):
-            return limits.add_trade(BlockTrade(steps))
+        if quote.is_cycle and (limit := limits.at_least.get(self._names[0])) is not None:
+            # A cycle pays and gets one token, so the limit on their sum is a minimum of its output.
+            if is_close_minimum(quote.paid + limit, quote.taken):
+                return limits.add_trade(BlockTrade(steps))
         try:
             accepted_loss = max(order.accepted_loss, limits.slippage or 0)
             replace(order, accepted_loss=accepted_loss).check_price(quote)
         except Refused as error:
-            if quote.is_cycle or not limits.has_minimum:
+            if quote.is_cycle or not limits.may_cover_trade(is_purchase=order.buying):
                 replace_hint(error, f"{error.hint}; {_WHOLE_BLOCK_HINT}")
                 raise
         else:
-            if quote.is_cycle or order.accepted_loss >= MAX_QUOTED_IMPACT:
-                return limits.add_trade(BlockTrade(steps))  # it gains, or its loss was shown
+            # A quote accepts a loss above the bound. A smaller one counts in the block's sum.
+            is_quoted = order.accepted_loss >= MAX_QUOTED_IMPACT
+            if quote.is_cycle or (is_quoted and quote.find_high_loss() is not None):
+                return limits.add_trade(BlockTrade(steps))
         loss = quote.measure_loss()
         if markets_at_start is not None:
             loss = self._measure_from_start(markets_at_start, height) or loss
-        return limits.add_trade(BlockTrade(steps, loss, pools=tuple(order.pools)))
+        trade = BlockTrade(steps, loss, pools=tuple(order.pools), is_purchase=order.buying)
+        return limits.add_trade(trade)
 
     def _measure_from_start(self, markets: Sequence[Quotes], height: int) -> TradeLoss | None:
         """Return what the steps lose against the prices of these markets, if those can quote."""

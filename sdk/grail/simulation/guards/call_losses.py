@@ -2,19 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from functools import partial
+from typing import Any
 
 from grail.apps.pool.price_impact import TradeLoss
 from grail.client.exchanges.sizes import (
     add_payouts,
     format_lopsided_deposit_warning,
+    is_purchase,
     measure_trade_loss,
 )
 from grail.client.guards.call_losses import CallLoss
+from grail.client.guards.callee_trades import CalleeTrade, is_exempt_from_bound, measure_callee_loss
 from grail.client.guards.leaf_values import flatten_inputs, replace_input_leaves
 from grail.client.liquidity.declarations import read_pool_rules
 from grail.client.liquidity.direct_deposits import find_deposit_loss
 from grail.client.liquidity.guards import DepositLoss
+from grail.contract.app_class.call import DEPLOY
 from grail.contract.compiled.description_checks.liquidity import list_required_parameters
 from grail.contract.datatypes.abi.scalars import Integer
 from grail.contract.execution.plain.coins import Coin
@@ -24,7 +29,7 @@ from grail.simulation.engine.plans import Plan, QuotePlan
 from grail.simulation.engine.world import World
 from grail.simulation.reading.liquidity import read_provider
 from grail.simulation.reading.views import Views
-from grail.simulation.receipts import label_gets
+from grail.simulation.receipts import label_gets, quote_plan
 
 
 def measure_call_loss(plan: Plan, fair_world: World | None = None) -> CallLoss:
@@ -33,33 +38,81 @@ def measure_call_loss(plan: Plan, fair_world: World | None = None) -> CallLoss:
     With `fair_world`, a trade's loss counts from the price there.
     """
     app = plan.state.app
-    trial_world = fair_world or plan.world
-    trial_state = plan.state if fair_world is None else fair_world.get_app_state(app)
-    arguments = dict(zip(app.plain.methods[plan.name].types, plan.arguments, strict=True))
-    numbers = {name: value for name, value in arguments.items() if type(value) is int}
-    types = app.outline.get_method(plan.name).types
+    tokens = plan.world.labels.denominations
+    is_exchange = app.outline.trades is not None
+    callee_loss = None
+    if exchange_calls := list_exchange_calls(plan):
+        if not is_exempt_from_bound(quote_plan(plan), len(plan.called)):
+            trades = [_read_callee_trade(call, fair_world) for call in exchange_calls]
+            callee_loss = measure_callee_loss(trades, tokens)
+        elif not is_exchange:
+            return CallLoss(is_simulated=True)
 
-    def quote_trade(smaller_amounts: dict[str, int]) -> Mapping[str, int]:
-        smaller_numbers = replace_input_leaves(types, numbers, smaller_amounts)
-        smaller_arguments = list({**arguments, **smaller_numbers}.values())
-        trial = QuotePlan(
-            trial_world, trial_state, plan.name, smaller_arguments, plan.sender, show_prints=False
-        )
-        return _read_flows(trial)
-
+    arguments = _name_arguments(plan, plan.arguments)
     loss: TradeLoss | DepositLoss | None = None
     warning = ""
+    fixes_output = False
     has_output = max(plan.gets) > 0 or plan.others
     if has_output and all(key in plan.taken for key in plan.coins):
-        inputs, flows = flatten_inputs(types, numbers), _read_flows(plan)
-        tokens = plan.world.labels.denominations
+        inputs, flows = _flatten_numbers(plan, arguments), _read_flows(plan)
+        quote_trade = partial(_quote_trade, plan, arguments, fair_world)
         loss = measure_trade_loss(inputs, flows, tokens, quote_trade)
         warning = format_lopsided_deposit_warning(inputs, flows, tokens)
-    is_exchange = app.outline.trades is not None
+        fixes_output = is_purchase(inputs, flows)
+
     gets_only_shares = max(plan.gets[1:-1], default=0) <= 0  # this keeps swaps fast
     if is_exchange and gets_only_shares:
         loss = _find_deposit_loss(plan, arguments, is_lopsided=bool(warning)) or loss
-    return CallLoss(loss, warning, is_exchange, is_simulated=True)
+    own_loss = CallLoss(loss, warning, is_exchange, is_simulated=True, is_purchase=fixes_output)
+    return own_loss.add_callee_loss(callee_loss)
+
+
+def list_exchange_calls(plan: Plan) -> list[Plan]:
+    """Return the calls of deployed apps that declare `Trades`, at any depth below a call."""
+    return [
+        call
+        for call in plan.called
+        if call.state.app.outline.trades is not None and call.name != DEPLOY
+    ]
+
+
+def _read_callee_trade(call: Plan, fair_world: World | None) -> CalleeTrade:
+    *_, values = call.tx.inputs  # a callee's plan has only placeholders for its arguments
+    arguments = _name_arguments(call, values)
+    return CalleeTrade(
+        call.app_name,
+        call.state.app.outline,
+        call.name,
+        _flatten_numbers(call, arguments),
+        _read_flows(call),
+        [partial(_quote_trade, call, arguments, fair_world)],
+    )
+
+
+def _name_arguments(plan: Plan, values: Sequence[Any]) -> dict[str, Any]:
+    return dict(zip(plan.state.app.plain.methods[plan.name].types, values, strict=True))
+
+
+def _select_numbers(arguments: Mapping[str, Any]) -> dict[str, int]:
+    return {name: value for name, value in arguments.items() if type(value) is int}
+
+
+def _flatten_numbers(plan: Plan, arguments: Mapping[str, Any]) -> dict[str, int]:
+    types = plan.state.app.outline.get_method(plan.name).types
+    return flatten_inputs(types, _select_numbers(arguments))
+
+
+def _quote_trade(
+    plan: Plan, arguments: Mapping[str, Any], fair_world: World | None, inputs: dict[str, int]
+) -> Mapping[str, int]:
+    """Return what a call would give its sender with these `inputs` in place of its numbers."""
+    app = plan.state.app
+    world = fair_world or plan.world
+    state = plan.state if fair_world is None else fair_world.get_app_state(app)
+    types = app.outline.get_method(plan.name).types
+    numbers = replace_input_leaves(types, _select_numbers(arguments), inputs)
+    values = list({**arguments, **numbers}.values())
+    return _read_flows(QuotePlan(world, state, plan.name, values, plan.sender, show_prints=False))
 
 
 def _read_flows(plan: Plan) -> Mapping[str, int]:

@@ -26,7 +26,7 @@ from grail.simulation.engine.plans import Plan, QuotePlan
 from grail.simulation.engine.private_calls import classify_plain_call, vary_secret_arguments
 from grail.simulation.engine.world import SATS_NUMBER, AppState, Deployed, Order, World
 from grail.simulation.guards import late_payments
-from grail.simulation.guards.call_losses import measure_call_loss
+from grail.simulation.guards.call_losses import list_exchange_calls, measure_call_loss
 from grail.simulation.guards.payees import iter_payment_risks
 from grail.simulation.guards.used_addresses import is_address_used
 from grail.simulation.reading.views import Views
@@ -37,16 +37,23 @@ _PLACEHOLDER_OUTPOINT = OutPoint(Txid(bytes(32)), 0)
 
 def warn_of_large_trade(plan: Plan, slippage: int = 0) -> None:
     """Warn of a large trade. This costs a run, so payments below 1 % of a reserve skip it."""
+    may_be_large = _has_large_payment(plan)
+    if plan.called and not may_be_large:
+        may_be_large = any(map(_has_large_payment, list_exchange_calls(plan)))
+    if may_be_large and (message := measure_call_loss(plan).format_warning(slippage)):
+        plan.check_funds()  # an error comes before a warning
+        warn(UserWarning(message))
+
+
+def _has_large_payment(plan: Plan) -> bool:
     reserves = plan.tx.main_utxo_after.holds
     if len(plan.gets) > len(plan.state.tokens):  # no field names these tokens: they only pass
         extra_count = len(plan.gets) - len(plan.state.tokens)
         reserves = *reserves[: len(plan.state.tokens) - 1], *[0] * extra_count, reserves[-1]
     for units, reserve in zip(plan.gets, reserves):  # noqa: B905 -- faster
         if units < 0 and -100 * units > reserve:
-            if message := measure_call_loss(plan).format_warning(slippage):
-                plan.check_funds()  # an error comes before a warning
-                warn(UserWarning(message))
-            return
+            return True
+    return False
 
 
 def check_order_limit(world: World, state: AppState, order: Order, written_minimum: object) -> None:

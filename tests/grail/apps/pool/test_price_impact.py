@@ -185,9 +185,7 @@ def swap_in_block(wallet, size=LARGE, **limits):
     return t.receipt
 
 
-@pytest.mark.parametrize(
-    "limit", [{"at_least": {"USD": 1}}, {"at_least": {"USD": "39_000 USD"}}, {"slippage": "20%"}]
-)
+@pytest.mark.parametrize("limit", [{"at_least": {"USD": "39_000 USD"}}, {"slippage": "20%"}])
 def test_the_limit_of_a_block_replaces_the_bound_of_its_swap(net, alice, limit):
     for unrelated in {}, {"slippage": "19%"}, {"at_least": {"sats": -5_000}}:
         assert reject(net, swap_in_block, alice, **unrelated).error_code == "unfair_price"
@@ -200,9 +198,8 @@ def test_a_minimum_of_a_token_that_no_step_moves_keeps_the_bound(net, alice):
         error = reject(net, swap_in_block, alice, at_least={token: 0})
         assert error.error_code == "unfair_price"
     assert swap_in_block(alice, "1 ETH", at_least={"DAI": 0}).gets
-    assert swap_in_block(alice, at_least={"USD": 0}).gets
     alice.create_pool("USD", "500_000 USD", "DAI", "500_000 DAI", name="STABLE")
-    with alice.together(at_least={"DAI": 0}) as t:
+    with alice.together(at_least={"DAI": "30_000 DAI"}) as t:
         t.swap("STABLE", "USD", t.swap("POOL", "ETH", LARGE).amount_out)
     assert t.receipt.gets["DAI"] > 0
 
@@ -234,7 +231,7 @@ def test_on_a_chain_the_action_of_an_exchange_has_the_bound_of_a_swap(chain):
         lambda: alice.use(pool.swap(LARGE, a_to_b=True), slippage=slippage),
         lambda: alice.use(pool.preview(alice, pool.swap(LARGE, a_to_b=True))),
         lambda: use_in_block(slippage=slippage),
-        lambda: use_in_block(at_least={"USD": 1}),
+        lambda: use_in_block(at_least={"USD": "39_000 USD"}),
     ):
         with chain.undo():
             way_out()
@@ -298,12 +295,16 @@ class Router(grail.PooledApp):
         tx.pay_out(self.usd, self.holds(self.usd), to=to)
 
 
-def test_a_large_trade_for_another_receiver_gets_the_warning(net, alice):
+def test_a_large_trade_for_another_receiver_needs_a_slippage_or_warns(net, alice):
     router = alice.deploy(Router(eth="ETH", usd="USD", pool=net.app("POOL")))
     carol = net.wallet("carol")
     alice.use(router.sell(10**6, carol))
-    with pytest.warns(UserWarning, match="price impact"):
-        alice.use(router.sell(25 * 10**6, carol))
+    if isinstance(net, grail.Simulation):
+        with pytest.warns(UserWarning, match="price impact"):
+            alice.use(router.sell(LARGE, carol))
+    else:
+        error = reject(net, alice.use, router.sell(LARGE, carol))
+        alice.use(router.sell(LARGE, carol), slippage=read_hint(error.hint, "slippage"))
     assert carol.balance("USD") > 40_000 * 10**6
 
 

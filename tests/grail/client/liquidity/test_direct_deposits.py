@@ -137,7 +137,10 @@ def test_a_block_rejects_it_unless_its_limits_cap_the_price_of_the_shares(chain,
         reject(alice, partial(deposit, name, at_least={"X": -(10**8)}))
     with chain.undo():
         deposit("POOL", at_least={"X": -(10**8), "Y": -2 * 10**8})
-    deposit("V2", at_least={"V2": 1})
+    for silent_limit in {"V2": 1}, {"X": -(10**8), "Y": -(10**8)}:
+        reject(alice, partial(deposit, "V2", at_least=silent_limit))
+    shares = pools["V2"].preview(alice, DEPOSITS["V2"](pools["V2"])).gets["V2"]
+    deposit("V2", at_least={"V2": shares})
     slippage = reject(alice, lambda: deposit("POOL", at_least={"POOL": 1}))
     deposit("POOL", slippage=slippage)
 

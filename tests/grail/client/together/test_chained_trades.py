@@ -167,8 +167,106 @@ def test_a_minimum_covers_a_swap_only_if_its_output_is_passed_on(sim):
     def swap_twice(t, divisor):
         t.swap("BC", "B", t.swap("AB", "A", 10 * LARGE).amount_out // divisor)
 
-    reject(sim, lambda t: swap_twice(t, 1_000), at_least={"C": 1})
-    assert send(sim, lambda t: swap_twice(t, 2), at_least={"C": 1})
+    reject(sim, lambda t: swap_twice(t, 1_000), at_least={"C": 490_000})
+    assert send(sim, lambda t: swap_twice(t, 2), at_least={"C": 19 * 10**7})
+
+
+def sell(t):
+    """Pay 10**9 A for 499,248,873 B."""
+    t.swap("AB", "A", 10 * LARGE)
+
+
+@pytest.mark.parametrize("minimum", [0, 1, 249 * 10**6])
+def test_a_minimum_below_half_of_the_result_keeps_the_bound(net, minimum):
+    reject(net, sell, at_least={"B": minimum})
+    assert send(net, sell, at_least={"B": 250 * 10**6})
+
+
+def test_a_minimum_that_a_small_swap_meets_alone_keeps_the_bound(sim):
+    def add_steps(t):
+        t.swap("BC", "C", 1_000)
+        sell(t)
+
+    reject(sim, add_steps, at_least={"B": 990})
+
+
+def test_a_minimum_of_a_token_that_only_passes_keeps_the_bound(sim):
+    reject(sim, swap_in_steps, at_least={"B": 0, "C": 0})
+
+
+def test_a_maximum_payment_does_not_cover_a_sale(net):
+    with pytest.raises(Refused) as caught:
+        send(net, sell, at_least={"A": -10 * LARGE})
+    assert caught.value.error_code == "unfair_price"
+    minimum = int(re.search(r"min_out=(\d+)", caught.value.hint)[1])
+    assert send(net, lambda t: t.swap("AB", "A", 10 * LARGE, min_out=minimum))
+
+
+def test_only_a_close_maximum_covers_a_purchase(net):
+    def buy(t):
+        t.swap("AB", "A", buy=5 * LARGE)  # for a little over 10**9
+
+    for silent_limit in {"B": 5 * LARGE}, {"A": -21 * LARGE}:
+        reject(net, buy, at_least=silent_limit)
+    assert send(net, buy, at_least={"A": -20 * LARGE})
+
+
+def test_a_maximum_covers_the_purchases_that_it_pays_for(sim):
+    def buy_backwards(t):
+        cost = t.swap("BC", "B", buy=2 * LARGE).amount_in
+        t.swap("AB", "A", buy=int(cost))
+
+    reject(sim, buy_backwards, at_least={"C": 2 * LARGE})
+    assert send(sim, buy_backwards, at_least={"A": -4 * LARGE})
+
+
+def test_a_limit_covers_a_path_that_loses_only_if_it_asks_for_half_of_the_output(sim):
+    def swap_in_cycle(t):
+        t.swap(["DEAR", "AB"], "A", LARGE)  # it gets 31 % back
+
+    with pytest.raises(Refused) as caught:
+        send(sim, swap_in_cycle, at_least={"A": -LARGE})
+    assert caught.value.error_code == "unfair_price"
+    assert send(sim, swap_in_cycle, at_least={"A": -LARGE * 7 // 10})
+
+
+def test_any_minimum_covers_a_block_that_costs_nothing(sim):
+    def sell_profit(t):
+        proceeds = t.swap("DEAR", "B", t.swap("AB", "A", 2 * LARGE).amount_out).amount_out
+        t.swap("AB", "A", proceeds - 2 * LARGE)
+
+    assert send(sim, sell_profit, at_least={"B": 1}).keys() == {"B"}
+
+
+class Locker(grail.PooledApp):
+    token: grail.Token
+
+    def start(self, tx, amount: grail.U64):
+        tx.pay_in(self.token, amount)
+
+    @grail.action
+    def withdraw(self, tx):
+        tx.leave(self.token, 0)
+
+
+def test_a_block_that_sells_a_withdrawal_does_not_cost_nothing(sim):
+    locker = sim.wallet("alice").deploy(Locker(token="A"), amount=10 * LARGE)
+    reject(sim, lambda t: t.swap("AB", "A", t.use(locker.withdraw()).gets["A"]), at_least={"B": 1})
+
+
+def test_quotes_below_the_bound_count_in_the_sum(net):
+    first = net.app("AB").quote("A", LARGE)
+    second = net.app("BC").quote("B", first.amount_out)
+    reject(net, lambda t: [t.swap(first), t.swap(second)])
+    assert send(net, lambda t: t.swap(net.app("AB").quote("A", 10 * LARGE)))
+
+
+def test_previews_below_the_bound_count_in_the_sum(chain):
+    alice, ab, bc = chain.wallet("alice"), chain.app("AB"), chain.app("BC")
+    first = ab.preview(alice, ab.swap(LARGE, a_to_b=True))
+    second = bc.preview(alice, bc.swap(first.gets["B"], a_to_b=True))
+    reject(chain, lambda t: [t.use(first), t.use(second)])
+    assert send(chain, lambda t: t.use(ab.preview(alice, ab.swap(10 * LARGE, a_to_b=True))))
 
 
 def use_in_steps(net, t):
