@@ -4,6 +4,7 @@ import re
 from unittest.mock import AsyncMock
 
 import pytest
+from drivers.outside_wallet import OutsideWallet
 from scenarios.full_clusters import ClusterScenario
 
 import grail
@@ -163,6 +164,17 @@ def test_a_padded_child_keeps_the_tokens_of_its_input(scenario):
     assert measure_package_rate(scenario, child) == 100
     scenario.mine_all([child])
     bob.transfer(token, 7, alice)
+
+
+def test_an_outside_signer_signs_a_padded_child(scenario):
+    alice, keys = scenario.alice, OutsideWallet()
+    dave = scenario.net.import_wallet("dave", keys.descriptor, signer=keys.sign)
+    [large] = scenario.build_descendants(alice, scenario.tip(alice), 1, padding=19_000)
+    scenario.node.sendrawtransaction(large.serialize())
+    payment = alice.pay(5_000_000, dave)
+    child = dave.raise_fee(payment, 100, fee_limit=3_000_000)
+    assert measure_package_rate(scenario, child) >= 100
+    scenario.mine_all([child])
 
 
 def test_a_child_that_is_too_large_for_its_cluster_names_the_highest_rate(scenario):
