@@ -289,3 +289,105 @@ def test_positions_are_valued_only_when_somebody_asks_and_as_they_were(monkeypat
     town.alice.remove_liquidity(town.pool, "max", position=1)
     frame = pickle.loads(pickle.dumps(market.wallets)).to_frame()
     assert frame[frame.wallet == "alice"][1:].to_dict("records") == rows
+
+
+class Raffle:
+    """Three bets in a vault whose claim counts its runs, and an unrelated second app."""
+
+    def __init__(self):
+        self.valued = valued = []
+
+        class Counted(Vault):
+            factor: U64 = 1
+            bonus: Map[U64, U64] = Map(capacity=7)
+
+            @grail.metric(claim=True)
+            def prize(self, bet: Vault.Bet, _owner: Owner) -> Dollars:
+                valued.append(bet.serial)
+                return (bet.prize + self.bonus[0]) * self.factor + self.height
+
+        self.sim = sim = grail.simulate()
+        ann = sim.wallet("ann")
+        usd = ann.issue("1000 USD", "USD", decimals=6).token
+        ann.issue("1 ETH", "ETH", decimals=9)
+        self.vault = ann.deploy(Counted(usd=usd), name="VAULT")
+        self.other = ann.deploy(Vault(usd=usd), name="OTHER")
+        for _ in range(3):
+            ann.use(self.vault.bet("10 USD"))
+
+    def play(self, act, steps=1):
+        market = grail.Market(self.sim, [1] * (steps + 1), **ETH)
+        market.on_step(act)
+        return market.run()
+
+    def read_gain(self, market):
+        """Return ann's result in units. The claims grow by 3 in each step, and cheats add none."""
+        return round(market.wallets["ann"]["result"] * 10**6)
+
+
+@pytest.mark.parametrize(
+    ("cheat", "changed_claims"),
+    [
+        (lambda raffle: raffle.sim.set(raffle.other, owed=5), 0),
+        (lambda raffle: raffle.sim.set(raffle.vault.positions[1], prize=5), 1),
+        (lambda raffle: raffle.sim.set(raffle.vault, factor=2), 3),
+        (lambda raffle: raffle.sim.set(raffle.vault, bonus={0: 7}), 3),
+    ],
+)
+def test_a_cheat_values_claims_only_when_asked_and_again_only_if_they_may_differ(
+    cheat, changed_claims
+):
+    raffle = Raffle()
+    market = raffle.play(lambda _: (cheat(raffle), cheat(raffle)))
+    assert raffle.valued == []
+
+    raffle.sim.set(raffle.vault, factor=9, bonus={0: 1})  # too late to count
+    assert raffle.read_gain(market) == 3
+    market.wallets.to_frame()
+    assert len(raffle.valued) == 3 + 3 + changed_claims  # at the start, and in the step
+
+
+def test_few_cheats_wait_and_all_stay_neutral(monkeypatch):
+    monkeypatch.setattr("grail.market.neutral_changes.MAX_WAITING", 2)
+    raffle = Raffle()
+
+    def act(step):
+        raffle.sim.set(raffle.vault, factor=1 + step.number)
+        raffle.sim.mint("USD", 1_000, "ann")
+
+    market = raffle.play(act, steps=5)
+    assert len(raffle.valued) == 3 * 6  # three cheats no longer wait
+    frame = market.wallets.to_frame()
+    gains = frame[frame.wallet == "ann"].result * 10**6
+    assert list(gains.round()) == [0, 3, 6, 9, 12, 15]
+
+
+def test_a_cheat_between_two_runs_is_neutral_and_values_no_claim():
+    raffle = Raffle()
+    market = grail.Market(raffle.sim, [1, 1, 1], **ETH).run(1)
+    raffle.sim.set(raffle.vault, factor=2)
+    market.run()
+    assert raffle.valued == []
+    assert raffle.read_gain(market) == 6
+
+
+def test_a_claim_is_valued_again_after_a_cheat_in_an_app_that_it_reads():
+    class Rate(grail.PooledApp):
+        apps_may_read = True
+        factor: U64 = 1
+
+    class Indexed(Vault):
+        rate: Rate
+
+        @grail.metric(claim=True)
+        def prize(self, bet: Vault.Bet, _owner: Owner) -> Dollars:
+            return bet.prize * self.rate.factor
+
+    raffle = Raffle()
+    ann = raffle.sim.wallet("ann")
+    rate = ann.deploy(Rate())
+    ann.use(ann.deploy(Indexed(usd="USD", rate=rate)).bet("10 USD"))
+    market = raffle.play(lambda _: raffle.sim.set(rate, factor=2))
+    values = market.wallets.to_frame().query("wallet == 'ann'").value
+    assert values.iloc[1] - values.iloc[0] == pytest.approx(30, abs=0.001)
+    assert raffle.read_gain(market) == 3

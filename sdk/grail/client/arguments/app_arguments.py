@@ -467,9 +467,11 @@ def _get_value_kinds(type_: object) -> ArgumentKind:
 def _to_coin_handle(value: object, kind: int) -> CoinHandle | None:
     """The handle of a coin's view, or of a serial number in any type of integer."""
     handle = getattr(value, "handle", value)
+    if isinstance(handle, CoinHandle):
+        return handle
     if isinstance(handle, Integral) and not isinstance(handle, bool):
         return CoinHandle(kind, int(handle))
-    return handle if isinstance(handle, CoinHandle) else None
+    return None
 
 
 def _collect_field_names(description: Description) -> set[str]:

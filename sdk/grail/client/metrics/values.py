@@ -22,6 +22,26 @@ Value = float | str | None
 """A result: a number, a bool or a string. None is unknown."""
 
 
+BoundMetric = Callable[[int], Value]
+"""A metric with all arguments but its token. One that takes no token ignores the number."""
+
+
+def try_metric(name: str, compute: Callable[..., Value], *arguments: object) -> tuple[Value, str]:
+    """Return a metric's value and "", or None and the reason why the value is unknown."""
+    try:
+        value = compute(*arguments)
+    except Exception as error:  # noqa: BLE001 -- one broken metric must not hide the others
+        return None, describe_metric_error(name, error)
+    return value, f"{name} has no value" if value is None else ""
+
+
+def describe_metric_error(name: str, error: Exception) -> str:
+    """Return why a metric has no value."""
+    if isinstance(error, GrailError):
+        return str(error)
+    return f"{name} raised {type(error).__name__}: {error}"
+
+
 @dataclass(eq=False)
 class MetricValue:
     """A number of an app, of one of its tokens, of a coin or of a wallet.
@@ -46,13 +66,7 @@ class MetricValue:
 
     @cached_property
     def _outcome(self) -> tuple[Value, str]:
-        try:
-            value = self.compute()
-        except GrailError as error:
-            return None, str(error)
-        except Exception as error:  # noqa: BLE001 -- one broken metric must not hide the others
-            return None, f"{self.name} raised {type(error).__name__}: {error}"
-        return value, f"{self.name} has no value" if value is None else ""
+        return try_metric(self.name, self.compute)
 
     def __getstate__(self) -> dict[str, Any]:
         """Pickle the result, and not the app."""
@@ -214,6 +228,9 @@ def to_value(
     """Convert what a metric has returned. Raises `InvalidInput` for a list and the like."""
     if result is None or isinstance(result, bool):
         return result
+    if type(result) is int:  # the commonest result skips the slow checks below
+        float(result)  # raises for an integer that no frame or chart could hold
+        return result
     if isinstance(result, Enum):
         return result.name
     if isinstance(result, str):
@@ -223,7 +240,7 @@ def to_value(
             f"{name} returned a {type(result).__name__}, expected a number, a bool or a string",
             hint="write one metric for each number",
         )
-    number = float(result)  # raises for an integer that no frame or chart could hold
+    number = float(result)
     if isinstance(result, Integral):
         return int(result)
     if number == minimum and result < Decimal(str(minimum)) and not isinstance(result, float):

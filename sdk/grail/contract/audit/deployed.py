@@ -79,7 +79,8 @@ class DeployedChain(AuditChain):
 
     def widen_coin(self, coin: Coin) -> Coin:
         """Return a stored coin with its holdings in the order of `units`."""
-        if not self.layout.any_token:
+        has_only_fixed_tokens = len(coin.holds) == len(self.units) == self.plain.amounts.width
+        if has_only_fixed_tokens or not self.layout.any_token:
             return coin
         holdings = dict(zip(self._fixed_tokens, coin.holds, strict=False))
         holdings |= self.plain.amounts.get_other_balances(coin)

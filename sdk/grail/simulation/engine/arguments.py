@@ -204,7 +204,7 @@ class SimulatedReader(ArgumentReader):
         return state.app.script
 
 
-FastConverter = Callable[[Any, World], int | None]
+FastConverter = Callable[[Any, World], int | Coins | None]
 """Converts the commonest forms of an argument. Returns None for any other form."""
 
 
@@ -224,6 +224,13 @@ def _convert_token(value: Any, world: World) -> int | None:
 def _convert_owner(value: Any, world: World) -> int | None:
     is_here = isinstance(value, Owned) and value.network_id == world.directory.network_id
     return value.number if is_here else None
+
+
+def _convert_position(kind: int, value: Any, _world: World) -> Coins | None:
+    handle = getattr(value, "handle", None)
+    if type(handle) is CoinHandle and handle.kind == kind:
+        return Coins([handle], are_escrows=False, is_one=True)
+    return None
 
 
 def _convert_nothing(_value: Any, _world: World) -> None:
@@ -249,6 +256,10 @@ class Parameters:
         self._converters = [
             _FAST_CONVERTERS.get(self._method.types[name], _convert_nothing) for name in self._names
         ]
+        # A keeper calls a view method whose only parameter is a coin for each position.
+        for kind, coin_class in enumerate(app.plain.layout.classes):
+            if self._method.is_about(kind) and [*self._types.values()] == [coin_class]:
+                self._converters = [partial(_convert_position, kind)]
         defaults = self._method.defaults.items()
         self._defaults = {name: n for name, n in defaults if self._types.get(name) in FIELD_CLASSES}
 

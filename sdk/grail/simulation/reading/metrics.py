@@ -118,19 +118,23 @@ class _LoopSource(SimulatedSource):
     def __init__(self, world: World, state: AppState) -> None:
         super().__init__(world, state)
         self._inputs = _list_inputs(world, state)
+        self._transaction_count = world.count
         self._now = super().read_now()
 
     def is_current(self, world: World, state: AppState) -> bool:
-        """Whether a new source would be the same. With maps or other apps, that is not known."""
+        """Whether a new source would be the same."""
+        # Maps change in place, so any transaction or cheat may have changed them, or another app.
+        has_only_main_utxo = self._now.state_key is not None and not state.waiting
         return (
-            self._now.state_key is not None
-            and not state.waiting
+            (has_only_main_utxo or world.count == self._transaction_count)
             and world.height == self._now.height
             and all(map(is_, _list_inputs(world, state), self._inputs))
         )
 
     def read_now(self) -> Moment:
         """Return the moment at which this source was made."""
+        if self._now.state_key is None and self._now.visible is not None:
+            self._now.visible.discard_views()  # the last metric may have edited a decoded map
         return self._now
 
 

@@ -1,12 +1,14 @@
 """A metric must not show another price, or another rule, than the app's actions use."""
 
 from typing import Annotated
+from unittest.mock import patch
 
 import pytest
 from sample_apps.metric_apps import open_pawnshop
 
 import grail
 from grail import U64, OracleKey, Price, PriceOf, Token, action
+from grail.client.metrics.runner import MetricRunner
 from grail.errors import InvalidInput
 
 Quote = Annotated[Price, PriceOf("gold", "usd")]
@@ -105,3 +107,75 @@ def test_a_loop_of_calls_sees_each_change():
         with pytest.raises(InvalidInput):
             health_factor(1)
     assert (health_factor(1), blocks()) == (2, age)
+
+
+class Locker(grail.PooledApp):
+    """Its coins hold any token, and a view method of one coin is shared by its metrics."""
+
+    factor: U64 = 1
+
+    class Box(grail.Guarded):
+        owner: grail.Owner
+        token: Token
+
+    def weigh(self, box: Box) -> U64:
+        return box.holds(box.token) * self.factor
+
+    @action
+    def store(self, tx, token: Token, amount: U64):
+        tx.pay_in(token, amount, to=tx.open(self.Box(owner=tx.sender, token=token)))
+
+    @grail.metric
+    def weight(self, box: Box) -> int:
+        return self.weigh(box) + box.holds(box.token)
+
+
+def test_a_metric_sees_new_tokens_and_changed_coins_and_lists_tokens_only_then():
+    sim = grail.simulate(automine=False)
+    ann = sim.wallet("ann")
+    locker = ann.deploy(Locker())
+    for name, amount in ("GOLD", 5), ("OIL", 7):
+        ann.issue(100, name)
+        ann.use(locker.store(name, amount))
+        assert locker.weight(locker.positions[-1]) == 2 * amount
+    with sim.undo():
+        ann.use(locker.store("GOLD", 1))
+        assert locker.weight(3) == 2
+    ann.use(locker.store("GOLD", 2))
+    sim.set(locker, factor=10)
+
+    with patch.object(MetricRunner, "set_other_tokens", side_effect=AssertionError):
+        assert [locker.weight(box) for box in locker.positions] == [55, 77, 22]
+    assert [locker.weigh(box) for box in locker.positions] == [50, 70, 20]
+
+
+class Tariff(grail.PooledApp):
+    apps_may_read = True
+    rates: grail.Map[U64, U64] = grail.Map(capacity=7)
+
+
+class Toll(grail.PooledApp):
+    tariff: Tariff
+    extras: grail.Map[U64, U64] = grail.Map(capacity=7)
+
+    @grail.metric
+    def toll(self) -> int:
+        # These edits change only the metric's own copies.
+        return self.tariff.rates.pop(0, 0) + self.extras.pop(0, 0)
+
+
+def test_a_loop_prepares_one_state_and_sees_each_change_of_maps_and_other_apps():
+    sim = grail.simulate(automine=False)
+    ann = sim.wallet("ann")
+    tariff = ann.deploy(Tariff())
+    app = ann.deploy(Toll(tariff=tariff))
+    assert app.toll() == 0
+    sim.set(app, extras={0: 1})
+    assert app.toll() == 1
+    with sim.undo():
+        sim.set(tariff, rates={0: 10})
+        assert app.toll() == 11
+    sim.set(tariff, rates={0: 20})  # after as many changes as in the undone block
+    assert app.toll() == 21
+    with patch.object(MetricRunner, "_build_state", side_effect=AssertionError):
+        assert app.toll() == 21
