@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import replace
 
 from grail.contract.compiled.description import Description
 from grail.draft.app_call import AppOnChain, Called, Planned
 from grail.protocol.charms.app import Contract
+from grail.types import OutPoint
 from grail.wallet.coins import Coin
 
 type _CoinKey = tuple[int, int]
 """A coin's kind and its serial number, which stay the same when an action changes the coin."""
+
+type SelectWaiting = Callable[[AppOnChain, Collection[OutPoint]], tuple[Coin, ...]]
+"""Returns the payments that an app's next call would collect, after these are collected."""
 
 _MAIN_UTXO: _CoinKey = 0, 0
 
@@ -19,7 +23,9 @@ _MAIN_UTXO: _CoinKey = 0, 0
 class EarlierSteps:
     """The changes of calls that are not sent. Each call must have been planned by itself."""
 
-    def __init__(self, plans: Iterable[Planned]) -> None:
+    def __init__(self, plans: Iterable[Planned], select_waiting: SelectWaiting) -> None:
+        self._select_waiting = select_waiting
+        self._collected: dict[Contract, set[OutPoint]] = {}
         self._apps: dict[Contract, AppOnChain] = {}
         self._coins: dict[Contract, dict[_CoinKey, Coin | None]] = {}
         """The latest version of each coin that the calls touch. None if they have closed it."""
@@ -41,14 +47,17 @@ class EarlierSteps:
         }
         coins |= {read_coin_key(app.description, app.contract, coin): coin for coin in made}
         spent = {spend.coin.outpoint for spend in plan.built.spends}
-        waiting = tuple(coin for coin in app.waiting if coin.outpoint not in spent)
-        after = app.after(call.outcome, coins[_MAIN_UTXO])
-        self._apps[app.contract] = replace(after, waiting=waiting)
+        collected = self._collected.setdefault(app.contract, set())
+        collected.update(coin.outpoint for coin in app.waiting if coin.outpoint in spent)
+        self._apps[app.contract] = app.after(call.outcome, coins[_MAIN_UTXO])
 
     def advance_app(self, app: AppOnChain) -> AppOnChain:
         """Return an app, and all apps that it calls or reads, after the calls."""
         if (after := self._apps.get(app.contract)) is not None:
-            app = replace(app, pool=after.pool, trees_at=after.trees_at, waiting=after.waiting)
+            # A call collects only a few payments, so further ones may move up.
+            collected = self._collected[app.contract]
+            waiting = self._select_waiting(app, collected) if collected else app.waiting
+            app = replace(app, pool=after.pool, trees_at=after.trees_at, waiting=waiting)
         if (opener := app.opener) is not None:
 
             def open_app(number: int) -> AppOnChain | None:

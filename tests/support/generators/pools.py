@@ -62,7 +62,8 @@ def draft_round_trip(
     first = AppCall(chain, Asked(method, private={"amount": amount, "a_to_b": to}), _nobody)
     [plan] = draft_app_calls([first], purse, on_credit=True)
     back = Asked(method, private={"amount": plan.flows[pool.other(give)] // 2, "a_to_b": 1 - to})
-    second = AppCall(EarlierSteps([plan]).advance_app(chain), back, _nobody)
+    earlier_steps = EarlierSteps([plan], select_waiting=lambda *_: ())
+    second = AppCall(earlier_steps.advance_app(chain), back, _nobody)
     return draft_in_stages([[first], [second]], purse, simulated=True)[0].built
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cache
@@ -26,6 +26,7 @@ from grail.payments import block_state
 from grail.payments.session import Session
 from grail.protocol.charms.app import TOKEN, App, Contract
 from grail.protocol.charms.spell import MAX_CONTRACTS
+from grail.types import OutPoint
 from grail.wallet.coins import Coin
 from grail.wallet.named_values import Gets
 
@@ -278,19 +279,23 @@ def list_waiting_payments(session: Session, app: AppOnChain) -> list[tuple[App |
     return payments
 
 
-def select_payments_to_collect(session: Session, app: AppOnChain) -> tuple[Coin, ...]:
+def select_payments_to_collect(
+    session: Session, app: AppOnChain, collected: Collection[OutPoint] = ()
+) -> tuple[Coin, ...]:
     """Return the largest payments of each token that the operators would sign for now.
 
     A payment waits for a block if its unconfirmed ancestors would make the app's chain long.
+    `collected` has the payments that earlier steps of the same transaction take.
     """
     ledger = session.ledger
     max_ancestors = session.configuration.places(1)
-    ancestors = ledger.find_unconfirmed_sources([app.pool.outpoint] if app.pool else [])
+    main_outpoints = [app.pool.outpoint] if app.pool else []
+    ancestors = ledger.find_unconfirmed_sources([*main_outpoints, *collected])
     by_token: dict[App | None, list[Coin]] = defaultdict(list)
     for token, _, coin in sorted(
         list_waiting_payments(session, app), key=lambda payment: -payment[1]
     ):
-        if len(by_token[token]) == MAX_COLLECTED:
+        if len(by_token[token]) == MAX_COLLECTED or coin.outpoint in collected:
             continue
         combined = ancestors | ledger.find_unconfirmed_sources([coin.outpoint])
         if len(combined) <= max_ancestors and coin.is_spendable(

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from functools import partial
 from typing import cast
 
 from grail.client.app_coins import get_kind_and_serial
 from grail.client.async_app import AsyncDeployedApp
 from grail.client.chain.app_reader import AppReader
-from grail.client.chain.apps.related_apps import rewind_to_confirmed
+from grail.client.chain.apps.related_apps import rewind_to_confirmed, select_payments_to_collect
 from grail.draft.app_call import AppOnChain, Planned
 from grail.draft.earlier_steps import EarlierSteps
 from grail.protocol.charms.app import Contract
@@ -41,7 +42,7 @@ class _AfterSteps(AsyncDeployedApp):
         vars(self).update(vars(app))
         self._before = app
         self._plans = tuple(plans)
-        self._steps = EarlierSteps(plans)
+        self._steps = EarlierSteps(plans, partial(select_payments_to_collect, app.session))
         self._in_block = in_block
 
     def _load_current_state(self, visits: Iterator[int]) -> AppOnChain:
