@@ -18,7 +18,7 @@ from grail.commands.map_arguments import parse_arguments_with_notes
 from grail.commands.shared_options import open_app
 from grail.display import format_amount
 from grail.display.amounts import get_denominations
-from grail.errors import InvalidInput
+from grail.errors import GrailError, InvalidInput
 from grail.user_input.quantities import keep_unit
 
 if TYPE_CHECKING:
@@ -32,6 +32,14 @@ QUOTING_HINT = 'put each step in quotes: "POOL swap 1000 yes"'
 
 def add_steps(net: Connection, together: Together, steps: Sequence[str]) -> None:
     """Add each step, given as APP ACTION and the action's arguments. Raises `InvalidInput`."""
+    try:
+        _add_each_step(net, together, steps)
+    except GrailError as error:
+        together.inner._name_earlier_payments(error)  # noqa: SLF001 -- a `with` block does this
+        raise
+
+
+def _add_each_step(net: Connection, together: Together, steps: Sequence[str]) -> None:
     previews: list[Preview] = []
     for step in steps:
         try:

@@ -50,15 +50,39 @@ def test_a_step_with_another_formula_is_another_call(sim):
     assert rejection.value.error_code == "key_reused"
 
 
-def test_a_repeated_block_pays_if_its_first_run_is_reverted_meanwhile(sim):
+def test_a_repeat_pays_nothing_if_its_first_run_is_reverted_meanwhile(sim):
     alice, before = sim.wallet("alice"), sim.snapshot()
     first, second = alice.together(once="k"), alice.together(once="k")
     first.use(sim.app("POOL").remove(15 * 10**8))
     gets = first.send().gets
     second.use(sim.app("POOL").remove(15 * 10**8))
     sim.revert(before)
-    receipt = second.send()
+    with pytest.raises(InvalidInput):
+        second.send()
+
+    third = alice.together(once="k")
+    third.use(sim.app("POOL").remove(15 * 10**8))
+    receipt = third.send()
     assert (receipt.earlier, receipt.gets) == (False, gets)
+
+
+@pytest.mark.parametrize("is_pickled", [False, True])
+def test_a_repeat_previews_what_was_paid_and_cannot_be_cancelled(sim, is_pickled):
+    def buy_most():
+        block = sim.wallet("alice").together(once="k")
+        block.swap("POOL", "USD", buy=6 * 10**8, max_in=65 * 10**8)  # possible only once
+        return block
+
+    gets = buy_most().send().gets
+    if is_pickled:
+        sim = pickle.loads(pickle.dumps(sim))
+    repeat = buy_most()
+    preview = repeat.preview()
+    assert (preview.earlier, preview.gets, preview.as_dict()["earlier"]) == (True, gets, True)
+    assert "paid earlier" in str(preview)
+    with pytest.raises(InvalidInput, match="once='k'"):
+        repeat.cancel()
+    assert repeat.send().earlier
 
 
 def test_keys_in_their_older_form_still_repeat(sim):

@@ -44,6 +44,7 @@ class Build:
     - `is_previewed`: whether the user has seen the whole call, or each of its steps.
     - `previewed_steps`: the steps that the user has passed as previews.
     - `preview_hint`: says how to preview this kind of call.
+    - `check_seen_numbers`: holds a block to the comparisons and ids that its code has seen.
     - `quote_before_others`: plans the steps without other users' unconfirmed calls. It returns
       None if there are no such calls.
     - `check_price_impact`: checks a single action's loss. A block checks each step as it is added,
@@ -59,6 +60,7 @@ class Build:
     is_previewed: bool = False
     previewed_steps: Sequence[PreviewedStep] = ()
     preview_hint: str = SEND_PREVIEW_HINT
+    check_seen_numbers: Callable[[], None] | None = None
     quote_before_others: Callable[[], Quoted | None] | None = None
     check_price_impact: Callable[[], None] | None = None
     find_cause: FindCause = assume_cause
@@ -70,6 +72,12 @@ def check_build(build: Build, limits: TotalLimits) -> None:
         build = replace(build, quote=None)
     for guard in GUARDS:
         guard(build, limits)
+
+
+def _check_seen_numbers(build: Build, _limits: TotalLimits) -> None:
+    """Reject steps that a block's code would not have chosen for these results."""
+    if build.check_seen_numbers is not None:
+        build.check_seen_numbers()
 
 
 def _check_minimums(build: Build, limits: TotalLimits) -> None:
@@ -113,6 +121,7 @@ def _check_rising_numbers(build: Build, limits: TotalLimits) -> None:
 
 
 GUARDS: Sequence[Callable[[Build, TotalLimits], None]] = (
+    _check_seen_numbers,  # first, since no looser limit helps against it
     _check_minimums,
     _check_front_running,  # before the slippage, since calling again does not help against it
     _check_price_impact,

@@ -15,7 +15,7 @@ from grail.client.app_coins import CoinView, Positions
 from grail.client.arguments.app_arguments import CoinHandle
 from grail.client.arguments.list_arguments import expand_signed_groups
 from grail.client.guards.trade_limits import Quoted, make_stale_error
-from grail.client.together.linked import Linked, Source, get_formula
+from grail.client.together.linked import Linked, Scope, Source, get_formula
 from grail.contract.compiled.description import Description, Method
 from grail.contract.datatypes.abi.composites import ForeignCoinType, GuardedCoinsType
 from grail.errors import InvalidInput
@@ -53,7 +53,7 @@ def _iter_origins(step: int, opened: Sequence[CoinId]) -> Iterator[tuple[CoinId,
 class OpenedCoins:
     """The serial numbers under which a block has shown the coins that its steps open."""
 
-    def __init__(self, block: object) -> None:
+    def __init__(self, block: Scope) -> None:
         self._block = block
         self._origins: dict[CoinId, set[Source]] = {}
 

@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from grail.apps.pool.price_impact import ANY_LOSS, MAX_QUOTED_IMPACT, TradeLoss
 from grail.client.async_app import Preview
 from grail.client.exchanges.market import Quotes, get_pair_sales
-from grail.client.exchanges.paths import build_hops, quote_path
+from grail.client.exchanges.paths import Hop, build_hops, quote_path
 from grail.client.exchanges.swap_order import Order
 from grail.client.guards.chained_trades import BlockTrade
 from grail.client.guards.price_limits import is_close_minimum
 from grail.client.guards.total_limits import MinimumOutput, TotalLimits
 from grail.client.together.checks import check_path_fits_one_swap, reject_options_of_the_whole
-from grail.client.together.linked import Linked, Source, get_formula
+from grail.client.together.linked import Linked, Scope, Source, get_formula
 from grail.client.together.receipts import BY_APP, format_flow
 from grail.contract.compiled.description import Description
 from grail.contract.datatypes.abi.scalars import TOKEN
@@ -66,10 +66,28 @@ def reject_swap_options(options: Mapping[str, object]) -> None:
         raise WrongArguments(message, hint="use only get=, min_out=, buy= and max_in= in a step")
 
 
+class SwapCall(NamedTuple):
+    """An exchange's action, and its arguments by name."""
+
+    action: str
+    arguments: dict[str, object]
+
+
+def _make_call(hop: Hop, description: Description, units: int) -> SwapCall:
+    sale = get_pair_sales(description, hop.market.name)[hop.side]
+    arguments: dict[str, object] = {sale.amount: units}
+    if sale.direction is not None:
+        by_token = sale.method.types[sale.direction] is TOKEN
+        arguments[sale.direction] = hop.give if by_token else sale.is_first
+    if sale.wanted is not None:
+        arguments[sale.wanted] = hop.take
+    return SwapCall(sale.method.name, arguments)
+
+
 class SwapSteps:
     """A swap that is being added to a block. Each of its calls needs the preview before it."""
 
-    def __init__(self, block: object, labels: Labels, order: Order, amount: Any) -> None:
+    def __init__(self, block: Scope, labels: Labels, order: Order, amount: Any) -> None:
         """`amount` is the payment as the user gave it, which may follow an earlier step."""
         self._block = block
         self._labels = labels
@@ -93,37 +111,40 @@ class SwapSteps:
             )
 
     def iter_calls(
-        self, markets: Sequence[Quotes], descriptions: Sequence[Description]
-    ) -> Iterator[tuple[str, dict[str, object]]]:
-        """Yield each exchange's action and its arguments. Add each call's preview to `previews`."""
+        self,
+        markets: Sequence[Quotes],
+        descriptions: Sequence[Description],
+        is_paid: Callable[[SwapCall], bool],
+    ) -> Iterator[SwapCall]:
+        """Yield each exchange's call. Add each call's preview to `previews`.
+
+        `is_paid` says whether an earlier run of the block has paid the swap's first call.
+        """
         order = self._order
         check_path_fits_one_swap(markets)
         hops = build_hops(markets, order.give, order.gets)
         self._names = [
             self._labels.format_token(token) for token in (order.give, *(h.take for h in hops))
         ]
+
         units = order.size
         if order.buying:
-            try:
-                payment = _QuotedPayment(quote_path(hops, order.size, buying=True).fills[0].offered)
-            except InvalidInput:  # as after a first run; `check_quote` raises it for a new call
-                if order.bound is None:
-                    raise
-                payment = _QuotedPayment(order.bound)
-            payment.output = order.size
-            units = Linked(payment, payment, self._block)
+            # The payment is no part of the step's identity, so a repeat needs no quote.
+            units = self._link_payment(1)
+            if not is_paid(_make_call(hops[0], descriptions[0], units)):
+                quote = quote_path(hops, order.size, buying=True)
+                units = self._link_payment(quote.fills[0].offered)
         elif get_formula(self._written_amount, self._block) is not None:
             units = self._written_amount
+
         for hop, description, output in zip(hops, descriptions, self._names[1:], strict=True):
-            sale = get_pair_sales(description, hop.market.name)[hop.side]
-            arguments: dict[str, object] = {sale.amount: units}
-            if sale.direction is not None:
-                by_token = sale.method.types[sale.direction] is TOKEN
-                arguments[sale.direction] = hop.give if by_token else sale.is_first
-            if sale.wanted is not None:
-                arguments[sale.wanted] = hop.take
-            yield sale.method.name, arguments
+            yield _make_call(hop, description, units)
             units = self.previews[-1].gets.get(output, 0)
+
+    def _link_payment(self, units: int) -> Linked:
+        payment = _QuotedPayment(units)
+        payment.output = self._order.size
+        return Linked(payment, payment, self._block)
 
     def check_quote(
         self,
@@ -178,7 +199,7 @@ class SwapSteps:
         return replace(loss, amount_in=paid, amount_out=int(swap.amount_out), fair=fair)
 
     def add_limits(self, limits: TotalLimits, last_step: int) -> TotalLimits:
-        """Add the swap's limits, for each build. Steps that seem a repeat get no `check_quote`."""
+        """Add the swap's limits, for each build. A repeat is held to them too."""
         order = self._order
         if order.buying and order.bound is not None:
             payment = MinimumOutput(last_step + 1 - len(order.pools), self._names[0], -order.bound)

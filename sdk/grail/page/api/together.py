@@ -14,6 +14,7 @@ from grail.client.async_app import Preview
 from grail.client.together.block import AsyncTogether
 from grail.client.wallet import AsyncWallet
 from grail.display import format_amount
+from grail.errors import GrailError
 from grail.page.api import formatting
 from grail.page.api.actions import (
     CalleeEffects,
@@ -101,6 +102,9 @@ class StepsPreview(Struct):
 
     `limits` has the worst sum that sending this preview accepts. It also accepts the `risks`. Show
     users the `warnings`.
+
+    If the steps repeat an interrupted call that has paid, `earlier` is true, and this shows what
+    that call's transaction `txid` did.
     """
 
     id: str
@@ -113,6 +117,8 @@ class StepsPreview(Struct):
     decimals: Decimals
     risks: list[str]
     warnings: list[str]
+    earlier: bool = False
+    txid: str | None = None
 
 
 class StepsReceipt(Receipt):
@@ -157,7 +163,12 @@ async def _fill_block(
     }
     block = wallet.together(at_least=at_least, slippage=slippage, fee_rate=fee_rate, once=once)
     adder = StepAdder(call, block, wish.wallet, require_units=wish.require_units)
-    await adder.add_steps(wish.steps)
+    await block._find_earlier_blocks()  # noqa: SLF001 -- even the first step's text may fail
+    try:
+        await adder.add_steps(wish.steps)
+    except GrailError as error:
+        block._name_earlier_payments(error)  # noqa: SLF001 -- a `with` block does this
+        raise
     return block
 
 
@@ -207,13 +218,15 @@ async def preview_together(call: ApiCall, body: StepsWish) -> StepsPreview:
 
 
 async def preview_with_step_rows(
-    call: ApiCall, body: StepsWish
+    call: ApiCall, body: StepsWish, *, once: str | None = None
 ) -> tuple[StepsPreview, list[tuple[str, str]]]:
     """Return a preview, and those of its rows that are not about the wallet's own balances."""
     wallet = open_local_wallet(call.session, body.wallet)
     own_slippage = _read_own_slippage(body)
     with redirect_warnings(call.record_warning), discard_deferred_callbacks():
-        block = await _fill_block(call, wallet, body, slippage=own_slippage, fee_rate=body.fee_rate)
+        block = await _fill_block(
+            call, wallet, body, slippage=own_slippage, fee_rate=body.fee_rate, once=once
+        )
         preview = await block.preview()
     quoted = block._get_previewed()  # noqa: SLF001 -- only this module keeps a block's preview
     slippage = SLIPPAGE if own_slippage is None else own_slippage
@@ -242,8 +255,10 @@ async def preview_with_step_rows(
         str(preview.fee),
         [*amount_rows, *step_rows, ("miners' fee", format_amount(preview.fee))],
         dict(wallet.labels.denominations.select(tokens).decimals),
-        list(quoted.risks),
+        [] if quoted is None else list(quoted.risks),
         [],  # `add_call_report` adds the warnings
+        preview.earlier,
+        None if preview.txid is None else str(preview.txid),
     )
     return api_preview, step_rows
 
@@ -260,7 +275,7 @@ async def send_together(call: ApiCall, body: StepsRequest) -> StepsReceipt:
         block = await _fill_block(
             call, wallet, body, slippage=slippage, fee_rate=fee_rate, once=call.once
         )
-        if saved.quoted is not None:
+        if saved.call is not None:
             block._hold_to(saved.quoted, saved.limits)  # noqa: SLF001 -- see `_get_previewed`
         elif body.accept_warnings:
             block._accept_risks()  # noqa: SLF001 -- in Python, a preview does this

@@ -7,7 +7,7 @@ from scenarios.trading_town import Town, sum_results
 
 import grail
 from grail import SATS, U64, Hash, Note, Owner, Token, action
-from grail.client.together.checks import NO_CREDIT_HINT
+from grail.client.together.step_order import NO_CREDIT_HINT
 from grail.errors import InsufficientFunds, InvalidInput, LimitMissed, Refused
 from grail.payments import steps
 from grail.payments.prepared_call import SignatureNeeded

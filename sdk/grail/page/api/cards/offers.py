@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import secrets
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from fractions import Fraction
@@ -472,7 +473,9 @@ async def offer_action(call: ApiCall, body: actions.Trial) -> RouteOffer:
 
 async def offer_steps(call: ApiCall, body: together.StepsWish) -> RouteOffer:
     """The card of several steps in one transaction."""
-    preview, rows = await together.preview_with_step_rows(call, body)
+    # A card is sent with a new key, so it is never the repeat of an interrupted block.
+    new_key = secrets.token_hex(16)
+    preview, rows = await together.preview_with_step_rows(call, body, once=new_key)
     unquoted_request = structs.replace(together.StepsRequest(**_omit_limits(body)), at_least={})
     return RouteOffer(
         together.StepsRequest(**structs.asdict(body), preview=preview.id),
