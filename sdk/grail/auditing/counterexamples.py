@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import Any
+from typing import Any, cast
 
 from grail.auditing import collecting, losses
 from grail.auditing.locked_funds import Lock
@@ -28,6 +28,7 @@ from grail.contract.audit.steps import (
     StepResult,
     Value,
 )
+from grail.contract.audit.unknown_apps import is_swap
 from grail.contract.datatypes.maps.hashes import Note
 from grail.display import format_amount
 from grail.display.amounts import NO_DECIMALS
@@ -137,8 +138,27 @@ def format_step(chain: AuditChain, step: StepInput, result: StepResult) -> str:
         [
             f"{step.sender} calls {step.action}({arguments}){late}",
             *_format_flows(chain, step, result),
+            *_format_partial_takings(chain, step, result),
         ]
     )
+
+
+def _format_partial_takings(
+    chain: AuditChain, step: StepInput, result: StepResult
+) -> Iterator[str]:
+    """Say where a stand-in has taken less than it may, which the call's arguments do not show."""
+    if step.replies:  # `grail.verify` has scripted the callees, and describes them itself
+        return
+
+    for call in result.interface_calls:
+        callee = "the exchange" if is_swap(call.request) else "the callee"
+        for token, bound in call.request.least.items():
+            taken = -call.reply.gets.get(token, 0)
+            if bound < 0 and taken < -bound:
+                unit = (
+                    "sats" if token is None else str(chain.named.get(cast(NamedId, token), token))
+                )
+                yield f"{callee} takes only {taken:,} of {_format_amount(-bound, unit)}"
 
 
 def summarize_step(chain: AuditChain, step: StepInput, result: StepResult) -> str:

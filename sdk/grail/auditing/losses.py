@@ -21,7 +21,7 @@ from grail.auditing.sequences import GainSimplifier, Moves, replay_steps, try_st
 from grail.auditing.thief import ExecutedStep
 from grail.contract.app_class.escrow import get_hinted_escrows
 from grail.contract.app_class.secret import Secret
-from grail.contract.audit.named_values import ZOE
+from grail.contract.audit.named_values import ZOE, ZOES_APP
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import AuditState, SearchNode, StepInput, StepResult, is_gain
 from grail.contract.compiled.description_checks.sales import find_declared_trades
@@ -66,8 +66,15 @@ class Loss(NamedTuple):
         return list(dict.fromkeys(move.step.action for move in (*paying, self.moves[-1])))
 
     def suggest_fix(self) -> str:
-        """Name the usual causes if zoe pays nothing at all, else return ""."""
+        """Name the usual causes if zoe uses her own app or pays nothing, else return ""."""
         hers = [move for move in self.moves if move.step.sender is ZOE]
+        callees = [call.callee for move in hers for call in move.result.interface_calls]
+        if ZOES_APP in callees:
+            return (
+                "zoe's app keeps what it is paid, and gives only the minimum. Fix the callee at "
+                "the deploy, or let only a trusted user choose it."
+            )
+
         if not hers or any(min(move.gets[1:]) < 0 for move in hers):
             return ""
         actions = " or ".join(dict.fromkeys(move.step.action for move in hers))

@@ -10,7 +10,7 @@ from grail.auditing.leaves import flatten_arguments, get_amounts, replace_argume
 from grail.auditing.random_steps import StepGenerator
 from grail.auditing.sequences import Moves, try_step
 from grail.auditing.thief import ExecutedStep
-from grail.contract.audit.named_values import OWNERS, ZOE
+from grail.contract.audit.named_values import OWNERS, ZOE, ZOES_APP, NamedApp
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import AuditState, CoinRef, PriceArgument, StepInput, Value, is_gain
 
@@ -68,7 +68,7 @@ class NewUser:
         return None
 
     def _use_own_values(self, step: StepInput, state: AuditState, earlier: Moves) -> StepInput:
-        """Return the call with current prices, and mostly with her own address and coins."""
+        """Return the call with current prices, and mostly with her own address, coins and app."""
         chain = self._chain
         own_coins = {coin.kind: coin for move in earlier for coin in move.result.left}
 
@@ -79,6 +79,8 @@ class NewUser:
                 return value
             if isinstance(value, CoinRef) and value.kind in own_coins:
                 return CoinRef(value.kind, chain.get_serial(own_coins[value.kind]))
+            if isinstance(value, NamedApp):
+                return ZOES_APP
             return ZOE if any(value is owner for owner in OWNERS) else value
 
         arguments = flatten_arguments(chain, step).items()

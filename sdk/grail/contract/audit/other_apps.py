@@ -26,6 +26,8 @@ from grail.contract.audit.named_values import (
     FIRST_FOREIGN_TOKEN,
     OTHER_TOKENS,
     OWN_TOKEN,
+    ZOE,
+    ZOES_APP,
     NamedId,
 )
 from grail.contract.audit.simulation import AuditChain
@@ -37,10 +39,11 @@ from grail.contract.audit.steps import (
     StepInput,
     StepResult,
 )
-from grail.contract.audit.unknown_apps import WorstCaseApps
+from grail.contract.audit.unknown_apps import WorstCaseApps, is_swap
 from grail.contract.datatypes.values import Token
 from grail.contract.execution.plain.around import (
     CallContext,
+    InterfaceCall,
     ResolvedApp,
     add_pending_payment,
     remove_collected_payments,
@@ -230,6 +233,10 @@ class ChainOfApps(AuditChain):
         result.state.waiting = remove_collected_payments(state.waiting, tx.collected)
         result.sent = tx.payments(self.token)
         result.interface_calls = tx.interface_calls
+        for interface_call in tx.interface_calls:
+            if interface_call.callee == ZOES_APP:
+                self._credit_zoe(interface_call, result)
+
         for field, _, inner in (call for call in tx.called if call.field):
             chain, other = state.other(field)
             assert isinstance(chain, ChainOfApps)
@@ -242,6 +249,21 @@ class ChainOfApps(AuditChain):
         if result.sent and self.owner is APP:
             result.state = self._deliver_payments(result.state, result.sent)
         return result
+
+    def _credit_zoe(self, call: InterfaceCall, result: StepResult) -> None:
+        """Add what zoe's own app takes and gives in a call to her flows."""
+        takings = {token or 0: -units for token, units in call.reply.gets.items()}
+
+        # Her exchange buys what it must give elsewhere, one for one, and she keeps the rest. An app
+        # with an oracle or a pool may know the real price, which one for one would contradict.
+        may_know_price = self.keys or self.others
+        if is_swap(call.request) and not may_know_price:
+            sold_token = call.request.arguments[0]
+            takings = {sold_token: sum(takings.values())}
+
+        amounts = self.order_amounts(takings)
+        self._add_flows(cast(Any, result.gets), ZOE, amounts)
+        self._add_flows(cast(Any, result.state.net_flows), ZOE, amounts)
 
     def order_amounts(self, units: Mapping[int, int]) -> tuple[int, ...]:
         """Return amounts by token in the order of `Coin.holds`. Other tokens are left out."""

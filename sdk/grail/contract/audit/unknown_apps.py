@@ -1,13 +1,18 @@
-"""The apps that an audited app calls through an interface, and the children that it deploys."""
+"""The apps that an audited app calls through an interface, and the children that it deploys.
+
+A callee's code is unknown, so a *stand-in* replaces it. A stand-in takes all that it may, gives
+only what `get=` or `min_out=` demands, and returns a fixed number. But one of the three takes only
+half, as an exchange does when its liquidity runs out, and another pays more than a swap's minimum.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
 from grail.contract.app_class.swaps import GIVES_LESS, TRADE_SIGNATURE
-from grail.contract.audit.named_values import ZOE
+from grail.contract.audit.named_values import ZOE, ZOES_APP
 from grail.contract.audit.steps import ScriptedReply
 from grail.contract.datatypes.values import MAX_AMOUNT, Condition
 from grail.contract.execution.plain.around import (
@@ -20,7 +25,16 @@ from grail.contract.execution.plain.around import (
 from grail.contract.execution.plain.refusal import Refusal
 from grail.contract.language.running import get_plain_call
 
-_RESULTS = (0, 30, MAX_AMOUNT)
+
+class _StandIn(NamedTuple):
+    """How a callee behaves. It returns `result` for each of an action's results."""
+
+    result: int
+    takes_half: bool = False
+    pays_surplus: bool = False
+
+
+_STAND_INS = (_StandIn(0), _StandIn(30, takes_half=True), _StandIn(MAX_AMOUNT, pays_surplus=True))
 _CHILD = 9_001
 _CHILDS_ADDRESS = 9_002
 
@@ -38,8 +52,10 @@ class WorstCaseApps(NamedTuple):
         """Return a stub with this token's worst-case or scripted replies, or None."""
         if self.replies and token:
             return partial(_read_scripted_reply, self.replies)
-        results = dict(zip(self.tokens, _RESULTS, strict=False))
-        return partial(_make_reply, results[token]) if token in results else None
+
+        stand_ins = dict(zip(self.tokens, _STAND_INS, strict=False))
+        stand_ins[ZOES_APP] = _STAND_INS[0]
+        return partial(_make_reply, stand_ins[token]) if token in stand_ins else None
 
     def child(self, app: Any, /) -> ResolvedApp:
         """Return a new child app with a fixed id and empty maps. Nobody uses the child later."""
@@ -47,16 +63,41 @@ class WorstCaseApps(NamedTuple):
         return ResolvedApp(app, None, [{} for _ in app.maps], (0, 0), context, new=True)
 
 
-def _make_reply(result: int, request: InterfaceRequest) -> InterfaceReply:
-    # Zoe looks for gains at the app's cost. An exchange that gave her more units than it took would
-    # pay those itself, so she trades at one for one or worse.
-    is_generous = request.signature.text == TRADE_SIGNATURE and sum(request.least.values()) > 0
-    if is_generous and get_plain_call().sender_number == ZOE:
+def is_swap(request: InterfaceRequest) -> bool:
+    """Return whether a request is a trade at a `grail.Exchange`, as `tx.swap` makes one."""
+    return bool(request.signature.text == TRADE_SIGNATURE)
+
+
+def _make_reply(stand_in: _StandIn, request: InterfaceRequest) -> InterfaceReply:
+    # Zoe looks for gains at the app's cost, so a callee must not pay her out of its own pocket.
+    # Only a trade has a price that can be judged: any other callee takes all from her.
+    is_for_zoe = get_plain_call().sender_number == ZOE
+    may_take_half = request.may_take_less and (is_swap(request) or not is_for_zoe)
+
+    # The caller's gain of each token, such as {usd: -100, gold: 30}.
+    gains = dict(request.least)
+    if stand_in.takes_half and may_take_half:
+        for token, units in request.least.items():
+            if units < 0:
+                gains[token] = units // 2  # rounds away from 0, so that it takes something
+
+    if is_swap(request):
+        _check_trade(gains.values(), is_for_zoe=is_for_zoe)
+        _, amount, bought_token = request.arguments
+        if stand_in.pays_surplus and amount and not is_for_zoe:
+            gains[bought_token] = gains.get(bought_token, 0) * 11 // 10 + 1
+
+    results = []
+    for type_ in request.signature.results:
+        results.append(min(stand_in.result, 1) if type_ is Condition else stand_in.result)
+    return InterfaceReply(results, gains)
+
+
+def _check_trade(gains: Collection[int], *, is_for_zoe: bool) -> None:
+    """Raise `Refusal` for a gift. Nobody buys for nothing, and zoe at best one for one."""
+    is_free = min(gains, default=0) >= 0
+    if sum(gains) > 0 and (is_free or is_for_zoe):
         raise Refusal(GIVES_LESS)
-    types = request.signature.results
-    return InterfaceReply(
-        [min(result, 1) if t is Condition else result for t in types], request.least
-    )
 
 
 def _read_scripted_reply(
