@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
+from grail.auditing.evidence import Evidence
 from grail.auditing.leaves import replace_arguments
 from grail.auditing.thief import MAX_HOLDINGS, MIN_HOLDINGS, STATES, ExecutedStep, PriceThief
 from grail.contract.audit.other_apps import ChainOfApps, omit_waiting_payments
@@ -29,11 +30,19 @@ class Skimming(NamedTuple):
     gain: int
 
 
-def find_skimming(chain: AuditChain, seed: int, nodes: Iterable[SearchNode]) -> Skimming | None:
+def find_skimming(
+    chain: AuditChain, seed: int, nodes: Iterable[SearchNode], evidence: Evidence | None = None
+) -> Skimming | None:
     """Return a theft of a waiting payment after one of these nodes, or None."""
-    if isinstance(chain, ChainOfApps) and chain.layout.code.uses("collect"):
-        return None if hasattr(chain.app, INVARIANT_NAME) else _Skimmer(chain, seed).first(nodes)
-    return None
+    collects = isinstance(chain, ChainOfApps) and chain.layout.code.uses("collect")
+    if not collects or hasattr(chain.app, INVARIANT_NAME):
+        return None
+
+    skimmer = _Skimmer(chain, seed)
+    theft = skimmer.first(nodes)
+    if evidence and skimmer.has_attacked:
+        evidence.attempted_checks.add(INVARIANT_NAME)
+    return theft
 
 
 class _Skimmer(PriceThief):
@@ -68,6 +77,7 @@ class _Skimmer(PriceThief):
             if min(sample.gets[1:]) >= 0 or max(sample.gets[1:]) > 0:  # it is no deposit
                 continue
             deposit = self._enlarge_move(unpaid, sample)
+            self.has_attacked = True
             if (joined := self._try_step(omit_waiting_payments(deposit.step), waiting)) is None:
                 continue
             gain, moves = self._find_best_exit([joined], waiting, token_index)

@@ -71,6 +71,8 @@ class LockFinder:
         self._chain = chain
         self._random = Random(seed)  # noqa: S311 -- reproducible
         self._withdrawer = Withdrawer(chain, search.chain, self._random)
+        self.has_tested_funds = False
+        """Whether `find_lock` has tried to withdraw funds whose lock it would have reported."""
 
     def find_lock(self, games: int) -> Lock | None:
         """Return a short call sequence whose last step locks funds."""
@@ -82,14 +84,20 @@ class LockFinder:
             for token in range(1, len(self._chain.units)):
                 if self._withdrawer.steps > budget:
                     return None
-                if stocks[token] >= DEPLOYMENTS or not self._count_locked(moves, token, QUICK):
+                if stocks[token] >= DEPLOYMENTS:
+                    continue
+                if not self._count_locked(moves, token, QUICK):
+                    self.has_tested_funds |= count_held(moves[-1].result.state, token) > DUST
                     continue
                 if self._count_locked(moves[:SETUP_STEPS], token, QUICK):
                     stocks[token] += 1  # the deployer's stock may be meant to stay, as in a curve
-                elif lock := self._confirm_lock(moves, token):
+                    continue
+
+                self.has_tested_funds = True
+                if lock := self._confirm_lock(moves, token):
                     return lock
-                else:  # a way out that was hard to find often has a lock nearby
-                    budget = 2 * STEPS_PER_GAME * games
+                # A way out that was hard to find often has a lock nearby.
+                budget = 2 * STEPS_PER_GAME * games
         return None
 
     def find_unpaid_reserves(self) -> Iterator[Lock]:

@@ -98,10 +98,15 @@ _RESTATEMENTS = {
 }
 
 
+def names_actions(name: str) -> bool:
+    """Return whether the override of this check exempts single actions, instead of all."""
+    return name in _RESTATEMENTS
+
+
 def write_override(search: Search, name: str, actions: Sequence[str], seed: int) -> str:
     """Return a method that overrides a built-in invariant, and exempts these actions from it."""
     lines: Iterable[str] = ['"""Turns this check off, for all actions."""', "return True"]
-    if name in _RESTATEMENTS:
+    if names_actions(name):
         lines = _write_body(search, name, actions, seed)
     return f"@grail.invariant\ndef {name}(self, step):\n" + indent("\n".join(lines), "    ")
 

@@ -19,22 +19,24 @@ from grail.auditing.counterexamples import (
     format_violation,
     summarize_step,
 )
+from grail.auditing.evidence import Evidence
 from grail.auditing.examples import ExampleCalls
 from grail.auditing.intent_hints import has_own_invariants, list_intent_hints
 from grail.auditing.mutants import MutantSearch
-from grail.auditing.overrides import get_own_action, write_override
+from grail.auditing.overrides import get_own_action, names_actions, write_override
 from grail.auditing.proposals import propose_invariants
 from grail.auditing.redemptions import explain_share_loss
 from grail.auditing.redundancy import RedundancyFinder
 from grail.auditing.sandwich import SandwichThief, plan_sandwich
-from grail.auditing.scope import describe_checks, describe_gaps
+from grail.auditing.scope import Scope
 from grail.auditing.search import GAMES, SEEDS, Search
+from grail.auditing.swap_thief import SwapAttack
 from grail.auditing.theft_code import TheftPlan, TheftScript, plan_theft
 from grail.auditing.violations import Violation
 from grail.contract.app_class.call import DEPLOY, check_asserts
 from grail.contract.app_class.utxo_classes import MainUtxo
 from grail.contract.audit.circuits import Circuits
-from grail.contract.audit.other_apps import create_mutant_chain
+from grail.contract.audit.other_apps import ChainOfApps, create_mutant_chain
 from grail.contract.audit.results import NOTHING, Alarm, Audit, Finding, RedundantRule
 from grail.contract.audit.rules import Rule, find_rules
 from grail.contract.audit.simulation import AuditChain
@@ -109,6 +111,20 @@ def audit(
         [*find_ignored_invariants(search.chain.layout), *checker.list_doubts()]
     )
     skipped = explain_skipped_invariants(app)
+
+    failed_checks = [alarm.name for alarm in (*report.all_broken, *report.losses, *locks)]
+    scope = Scope(search, failed_checks, checker.list_doubtful_invariants())
+    checked = scope.describe_checks()
+    not_checked = (
+        *search.describe_rejected_examples(),
+        *scope.describe_gaps(has_tested_rules=bool(rules and report)),
+    )
+
+    # A broken invariant has cut the search short. An override must fit the calls of the next
+    # audit too, which will try all seeds.
+    if report.all_broken and any(_needs_exempt_actions(app, name) for name in failed_checks):
+        search.collect_more_calls(seeds[len(_select_further_seeds(seeds)) :])
+
     return replace(
         report,
         losses=tuple(_add_hints(alarm, search, seed) for alarm in report.losses),
@@ -119,11 +135,8 @@ def audit(
         left_out=children,
         warnings=warnings,
         skipped=skipped,
-        checked=describe_checks(search),
-        not_checked=(
-            *search.describe_rejected_examples(),
-            *describe_gaps(search, has_tested_rules=bool(rules and report)),
-        ),
+        checked=checked,
+        not_checked=not_checked,
         quick=quick,
         strict=strict,
     )
@@ -162,7 +175,7 @@ def _run_stages(
         status = f"{first.name} is broken; looking for others"
         log_status(status)
         advance(status)
-        further_seeds = seeds[: FURTHER_SEEDS * len(seeds) // SEEDS]
+        further_seeds = _select_further_seeds(seeds)
         report = _build_failure_report(report, search, circuits, first, further_seeds)
         # A search that failed early has enough states only now.
         return report if report.losses else _add_losses(report, search, circuits, seeds[0])
@@ -171,6 +184,16 @@ def _run_stages(
     report = _separate_redundant_rules(report, search, seeds)
     # If the complete app may lose money, a loss without a rule says nothing about that rule.
     return report if report.losses else _test_rules_for_losses(report, search, circuits, seeds[0])
+
+
+def _select_further_seeds(seeds: range) -> range:
+    """Return the seeds that are tried after a broken invariant."""
+    return seeds[: FURTHER_SEEDS * len(seeds) // SEEDS]
+
+
+def _needs_exempt_actions(app: type[MainUtxo], name: str) -> bool:
+    """Return whether the report prints an override of a failed check that names actions."""
+    return names_actions(name) and not has_invariant(app, name)
 
 
 def _add_losses(report: Audit, search: Search, circuits: Circuits, seed: int) -> Audit:
@@ -184,8 +207,12 @@ def _find_locks(search: Search, seeds: range) -> list[Alarm]:
     if has_invariant(search.app, name) or not locked_funds.can_search_for_locks(search):
         return []
     finder = locked_funds.LockFinder(search, search.chain, seeds[0])
-    if not (lock := finder.find_lock(GAMES * len(seeds))):
+    lock = finder.find_lock(GAMES * len(seeds))
+    if finder.has_tested_funds:
+        search.evidence.attempted_checks.add(name)
+    if lock is None:
         return []
+
     lines = format_lock(search.chain, lock)
     action = lock.moves[-1].step.action
     return [Alarm(name, locked_funds.INVARIANT_TEXT, lines, actions=(action,))]
@@ -323,15 +350,21 @@ def _find_broken_invariant(
         plan := _find_theft_plan(search, chain, seeds[0])
     ):
         counterexample = tuple(format_theft(chain, plan))
-        code = str(TheftScript(search.generator, plan))
+        code = str(TheftScript(search.generator, plan)) if plan.theft.has_program else ""
         mismatch = circuits.find_mismatch(
             (m.step, m.result) for m in (*plan.theft.setup, *plan.theft.moves)
         )
         return Alarm(
-            thief.INVARIANT_NAME, thief.INVARIANT_TEXT, counterexample, mismatch, theft=code
+            thief.INVARIANT_NAME,
+            thief.INVARIANT_TEXT,
+            counterexample,
+            mismatch,
+            theft=code,
+            cause=plan.theft.hint,
         )
     is_new = collecting.INVARIANT_NAME not in known_names
-    if is_new and (skim := collecting.find_skimming(chain, seeds[0], _list_nodes(search))):
+    nodes = _list_nodes(search)
+    if is_new and (skim := collecting.find_skimming(chain, seeds[0], nodes, search.evidence)):
         mismatch = circuits.find_mismatch((move.step, move.result) for move in skim.moves)
         return Alarm(
             collecting.INVARIANT_NAME,
@@ -380,12 +413,33 @@ def _list_nodes(search: Search) -> list[SearchNode]:
 
 def _find_theft_plan(search: Search, chain: AuditChain, seed: int) -> TheftPlan | None:
     """Return a theft beside a pool, from a state that the search has reached, or None."""
+    # What the thief can do to a mutant says nothing about the checks of the complete app.
+    evidence = search.evidence if chain is search.chain else Evidence(chain)
     nodes = _list_nodes(search)
-    if chain.others and (theft := next(SandwichThief(chain, seed).find_thefts(nodes), None)):
-        return plan_sandwich(theft)
-    return next(
-        filter(None, map(plan_theft, thief.PriceThief(chain, seed).find_thefts(nodes))), None
-    )
+
+    if chain.others:
+        sandwich_thief = SandwichThief(chain, seed)
+        theft = next(sandwich_thief.find_thefts(nodes), None)
+        if sandwich_thief.has_attacked:
+            evidence.attempted_checks.add(thief.INVARIANT_NAME)
+        if theft:
+            return plan_sandwich(theft)
+
+    if isinstance(chain, ChainOfApps) and search.evidence.swaps:
+        attack = SwapAttack(search, chain, seed)
+        theft = attack.find_theft()
+        evidence.sandwiched_actions.update(attack.attack_counts)
+        if attack.attack_counts:
+            evidence.attempted_checks.add(thief.INVARIANT_NAME)
+        if theft:
+            return plan_sandwich(theft)
+
+    price_thief = thief.PriceThief(chain, seed)
+    plans = map(plan_theft, price_thief.find_thefts(nodes))
+    plan = next(filter(None, plans), None)
+    if price_thief.has_attacked:
+        evidence.attempted_checks.add(thief.INVARIANT_NAME)
+    return plan
 
 
 def _check_thefts_without_rule(search: Search, rule: Rule, seed: int) -> Finding:

@@ -45,6 +45,7 @@ class SandwichThief(PriceThief):
     """Attacks one app by way of the apps in its fields."""
 
     chain: ChainOfApps
+    sizes: Sequence[float] = SIZES
 
     def _select_targets(self, nodes: Iterable[SearchNode]) -> Iterator[list[StepInput]]:
         """Yield short call sequences after which the app can pay a deep pool's fees."""
@@ -66,7 +67,7 @@ class SandwichThief(PriceThief):
             if len(seen) == 2 * STATES or not rank(node)[0]:
                 return
             steps = node.list_steps()
-            is_plain = not any(map(list_escrows, steps)) and not _is_app_initial_owner(steps[0])
+            is_plain = not any(map(list_escrows, steps)) and not is_app_initial_owner(steps[0])
             if is_plain and steps[0] not in seen:
                 seen.append(steps[0])
                 yield steps
@@ -81,17 +82,22 @@ class SandwichThief(PriceThief):
             yield from self._walk_pools(other, f"{prefix}{field}.")
 
     def _attack(self, setup: Sequence[ExecutedStep], state: AuditState) -> PriceTheft | None:
-        for path, held in self._walk_pools(state):
-            actions = [
-                f"{path}.{name}"
-                for name in self.generator.get_field_generator(path, state).direct_actions
-            ]
-            swaps = [move for move in self._sample_moves(state, actions, tries=12) if move.trade]
+        for path, held in self._list_pools_to_move(state):
+            swaps = self._sample_swaps(state, path)
             for direction in sorted({move.trade for move in swaps if move.trade}):
                 if moves := self._attack_through_pool(state, swaps, held, direction):
                     cause = f"the app trusts the present price in {path}, which zoe can move"
                     return PriceTheft(setup, *moves, cause)
         return None
+
+    def _list_pools_to_move(self, state: AuditState) -> list[tuple[str, Sequence[int]]]:
+        return list(self._walk_pools(state))
+
+    def _sample_swaps(self, state: AuditState, path: str) -> list[ExecutedStep]:
+        """Return trades of the thief in the app at this path, for each action and direction."""
+        names = self.generator.get_field_generator(path, state).direct_actions
+        actions = [f"{path}.{name}" for name in names]
+        return [move for move in self._sample_moves(state, actions, tries=12) if move.trade]
 
     def _attack_through_pool(
         self,
@@ -116,8 +122,9 @@ class SandwichThief(PriceThief):
             return sum(map(market.profit, moves))
 
         honest: float | None = None
-        for size in SIZES:
+        for size in self.sizes:
             for moves in self._generate_sandwiches(state, swaps, market, round(size * held[money])):
+                self.has_attacked = True
                 if market.is_theft(state, moves):
                     if honest is None:
                         honest = max(
@@ -245,11 +252,11 @@ def _get_final_state(state: AuditState, moves: Sequence[ExecutedStep]) -> AuditS
     return moves[-1].result.state if moves else state
 
 
-def _is_app_initial_owner(step: StepInput) -> bool:
+def is_app_initial_owner(step: StepInput) -> bool:
     """Return whether a deployment names the app as an owner, which no program can repeat."""
     arguments = step.args.values()
     others = (argument.step for argument in arguments if isinstance(argument, OtherDeployment))
-    return any(argument is APP for argument in arguments) or any(map(_is_app_initial_owner, others))
+    return any(argument is APP for argument in arguments) or any(map(is_app_initial_owner, others))
 
 
 def plan_sandwich(theft: PriceTheft) -> TheftPlan:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from random import Random
@@ -21,6 +21,7 @@ from grail.auditing.earlier_arguments import (
     make_reverse_trade,
     reuse_arguments,
 )
+from grail.auditing.evidence import Evidence
 from grail.auditing.examples import ExampleCalls, convert_examples
 from grail.auditing.hill_climbing import HillClimber
 from grail.auditing.leaves import flatten_arguments, get_amounts, get_leaf_name
@@ -132,6 +133,7 @@ class Search:
         self._deployments: list[StepInput] = []
         self.exits: set[str] = set()
         """The actions that have paid tokens or sats to somebody."""
+        self.evidence = Evidence(self.chain)
 
     def begin(self, seed: int) -> None:
         """Start new games with this seed. The search keeps the steps that it already knows."""
@@ -203,6 +205,15 @@ class Search:
             or self._find_overflow_lock()
         ):
             yield violation
+
+    def collect_more_calls(self, seeds: Iterable[int]) -> None:
+        """Play games that check nothing, so that `accepted` has as many calls as a full search."""
+        self.checker.invariants = []
+        self._checks_locks = False
+        for seed in seeds:
+            self.begin(seed)
+            for _ in self.play():
+                pass
 
     def _play_examples(self) -> Violation | None:
         """Make the author's calls in order. Later games continue from the states between them."""
@@ -354,6 +365,7 @@ class Search:
         checked_invariants = self.checker.invariants
         for calls in self.overflows.values():
             stride = math.ceil(len(calls) / OVERFLOWS)
+            self.evidence.attempted_checks.add(NO_LOCK)
             for node, step in calls[::stride]:
                 accepted = [call for _, call in self.accepted[step.action]]
                 invariant = make_no_lock_invariant(
@@ -517,6 +529,7 @@ class Search:
             return None
         self.accepted[step.action].append((node, step))
         self.generator.successes[step.action] += 1
+        self.evidence.record_call(node, step, result)
         if is_rare:
             self.climber.record_call(node, step, None)
         is_known = step.action in self.exits

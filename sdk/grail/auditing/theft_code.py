@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import accumulate, starmap
 from typing import Any, cast
 
@@ -140,8 +140,9 @@ class TheftScript:
         self.chain = generator.chain
         self.plan = plan
         self.names = list(map(_format_ticker, self.chain.units))
-        self._others = dict(_walk_deployments(plan.theft.setup[0].step))
-        """The deployments of the apps in fields, by the names of their variables."""
+        self._others = {_format_variable(name): pool for name, pool in plan.theft.pools.items()}
+        """The deployments of the pools and of the apps in fields, by their variables' names."""
+        self._others.update(_walk_deployments(plan.theft.setup[0].step))
         self._shares = {  # an app in several fields is deployed under its first name
             int(each): f"{name}.token" for name, each in reversed(self._others.items())
         }
@@ -174,7 +175,8 @@ class TheftScript:
         yield (
             f"{', '.join(map(str, people))} = map(net.wallet, {[person.name for person in people]})"
         )
-        for name in self._tokens.values():
+        # A field `gold` and the audit's own token GOLD have the same ticker.
+        for name in dict.fromkeys(self._tokens.values()):
             yield f"alice.issue(10**19, {name!r})"
         yield "net.mine()"
         for who, index in ((who, index) for who in people for index in range(1, len(names))):
@@ -223,6 +225,9 @@ class TheftScript:
                 continue
             yield f"{name} = {self._format_deploy(deployment.chain, deployment.step)}"
             yield "net.mine()"
+        for name in self.plan.theft.pools:
+            yield f"alice.adapt({_format_variable(name)})"
+            yield "net.mine()"
         yield f"app = {self._format_deploy(self.chain, first)}"
         for step in others:
             if step.action:
@@ -260,9 +265,14 @@ class TheftScript:
         return f"{step.sender}.use({self._format_call(step)}{slippage})"
 
     def _format_call(self, step: StepInput) -> str:
-        values = {name: self._format_argument(self.chain, step, name) for name in step.args}
-        arguments = ", ".join(format_keywords(self.chain.get_parameter_groups(step.action), values))
         path, _, action = step.action.rpartition(".")
+        chain = self.chain
+        if pool := self.plan.theft.pools.get(path):  # the app's own chain does not know this pool
+            chain = pool.chain
+            step = replace(step, action=action)
+
+        values = {name: self._format_argument(chain, step, name) for name in step.args}
+        arguments = ", ".join(format_keywords(chain.get_parameter_groups(step.action), values))
         return f"{_format_variable(path)}.{action}({arguments})"
 
     def _format_argument(self, chain: AuditChain, step: StepInput, name: str) -> str:

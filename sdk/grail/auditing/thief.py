@@ -1,7 +1,8 @@
 """Searches for a newcomer who robs an app by manipulating a price, with a pool beside the app.
 
 Here the caller passes a pool's present price as an argument, or the app is a pool itself and reads
-its own reserves. `sandwich.py` is for an app that reads or calls a pool.
+its own reserves. `sandwich.py` is for an app that reads or calls a pool, and `swap_thief.py` for
+one that uses `tx.swap`.
 
 Arbitrage is no theft: any exchange loses to a pool with another price. So the pool beside the app
 gets the price that the app itself quotes for small trades, and a theft must pay at every price
@@ -11,8 +12,8 @@ between the app's bid and ask.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import combinations, product
 from random import Random
@@ -30,6 +31,7 @@ from grail.contract.audit.named_values import OWNERS, ZOE
 from grail.contract.audit.simulation import AuditChain
 from grail.contract.audit.steps import (
     AuditState,
+    OtherDeployment,
     PriceArgument,
     SearchNode,
     StepInput,
@@ -134,6 +136,12 @@ class PriceTheft:
     moves: Sequence[ExecutedStep]
     market: TokenMarket
     cause: str
+    hint: str = ""
+    """How to prevent the theft, if the cause does not say it."""
+    pools: Mapping[str, OtherDeployment] = field(default_factory=dict)
+    """The pools that were deployed for the app's `tx.swap`, by the names that her moves use."""
+    has_program: bool = True
+    """False if no program can repeat these steps, as when one exchange trades several pairs."""
 
 
 def _list_undoing_actions(swap: ExecutedStep, swaps: Sequence[ExecutedStep]) -> list[str]:
@@ -152,19 +160,30 @@ class PriceThief:
         self.seed = seed
         self.generator = StepGenerator(chain, Random(seed))  # noqa: S311 -- must be reproducible
         self.reads_height = chain.layout.code.uses("height", "blocks_since_last")
+        self.has_attacked = False
+        """Whether she has found a price to set or to move, and a call that may depend on it."""
 
     def find_thefts(self, nodes: Iterable[SearchNode]) -> Iterator[PriceTheft]:
         """Yield thefts from some of these nodes, each with the fewest honest steps."""
         if len(self.chain.tokens) < 2 or hasattr(self.chain.app, INVARIANT_NAME):
             return
         for steps in self._select_targets(nodes):
-            if theft := self._attack_after(steps):
-                for index in range(len(steps) - 1, 1, -1):
-                    fewer = [*steps[:index], *steps[index + 1 :]]
-                    if shorter := self._attack_after(fewer):
-                        theft = shorter
-                        steps = fewer  # noqa: PLW2901
+            if theft := self.find_theft_after(steps):
                 yield theft
+
+    def find_theft_after(self, steps: Sequence[StepInput]) -> PriceTheft | None:
+        """Return a theft after these honest steps, without those that it does not need."""
+        theft = self._attack_after(steps)
+        if theft is None:
+            return None
+
+        # The first two steps deploy the app and set the oracles' prices.
+        for index in range(len(steps) - 1, 1, -1):
+            fewer = [*steps[:index], *steps[index + 1 :]]
+            if shorter := self._attack_after(fewer):
+                theft = shorter
+                steps = fewer
+        return theft
 
     def _select_targets(self, nodes: Iterable[SearchNode]) -> Iterator[list[StepInput]]:
         return _select_call_sequences(nodes)
@@ -187,6 +206,7 @@ class PriceThief:
     def _attack(self, setup: Sequence[ExecutedStep], state: AuditState) -> PriceTheft | None:
         samples = self._sample_moves(state, self.generator.actions, tries=30)
         for market in self._find_markets(state, samples):
+            self.has_attacked = True
             for moves in self._generate_attacks(state, samples, market):
                 if market.is_theft(state, moves) and (
                     len(moves) == 1 or self._needs_push(state, moves, market)
@@ -216,6 +236,8 @@ class PriceThief:
         # a nearly empty reserve is really dear
         if held[got] < MIN_HOLDINGS or 0 < held[paid] < MIN_HOLDINGS:
             return []
+
+        self.has_attacked = True
         rate = partial(compute_rate, paid, got)
         best = rate(self._optimize_move(state, move, rate))
         if best * 100 < held[got]:

@@ -100,6 +100,10 @@ class VacuityChecker:
         """Return what the checks have found."""
         return [doubt for name in self._invariants for doubt in self._monitor.list_doubts(name)]
 
+    def list_doubtful_invariants(self) -> list[str]:
+        """Return the invariants that have a warning."""
+        return [name for name in self._invariants if self._monitor.list_doubts(name)]
+
     def _observe_step(self, call: StepInput, state: AuditState, names: Iterable[str]) -> AuditState:
         chain = self._chain
         result = chain.execute(call, state)
