@@ -73,6 +73,14 @@ class Careless(Aggregator):
         self.strategy = to
 
 
+class Reenterable(Aggregator, Strategy):
+    """Is a strategy itself, so its own strategy can be aimed at it."""
+
+    @action
+    def redeem(self, tx, shares: U64):
+        self.withdraw(tx, shares)
+
+
 class Hoarder(PooledApp):
     @action
     def create(self, tx, a: Token, b: Token):
@@ -117,7 +125,7 @@ def w(request):
 )
 def test_a_callee_cannot_leave_its_bounds_or_call_back(w, mode, message):
     crook = w.alice.deploy(Crook(asset=w.usd, other=w.gold, mode=mode))
-    vault = w.alice.deploy(Careless(asset=w.usd, keeper=w.alice, strategy=crook))
+    vault = w.alice.deploy(Reenterable(asset=w.usd, keeper=w.alice, strategy=crook))
     w.alice.use(crook.aim(vault if mode == 4 else w.lender))
     with pytest.raises(Unsatisfied, match=message):
         w.bob.use(vault.deposit(1_000))
