@@ -21,6 +21,18 @@ def test_a_class_with_another_id_is_listed():
     assert row["id"][:16] in line
 
 
+def test_a_class_of_0_16_0_has_its_id_only_with_partial_swaps():
+    release = released_ids.WITH_PARTIAL_SWAPS
+    folder = Path(__file__).parent / "records" / release
+    recorded_id = json.loads((folder / "ids.json").read_text())["apps:Router"]
+    rows = [{"place": "apps.py", "class": "Router", "source": None, "id": recorded_id}]
+    assert len(released_ids.changes(folder, rows)) == 1
+
+    released_ids.classes_in.cache_clear()
+    with released_ids.add_partial_to_swaps(release):
+        assert released_ids.changes(folder, rows) == []
+
+
 @pytest.mark.parametrize("run", [None, *released_ids.RUNS])
 def test_some_recorded_ids_do_not_depend_on_an_earlier_run(run):
     small = [row for row in list_written_classes() if row["constraints"] < released_ids.SMALL]
