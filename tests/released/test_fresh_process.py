@@ -28,6 +28,7 @@ VERSIONED = [
     "5033c4a",
     "1c4cb8d",
     "713775d",
+    "6447395",
 ]
 """The releases from 0.6.0 on."""
 

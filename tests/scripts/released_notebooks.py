@@ -43,6 +43,7 @@ CELLS = {
     "5033c4a": ["5033c4a/apps.py"],
     "1c4cb8d": ["1c4cb8d/apps.py"],
     "713775d": ["713775d/apps.py"],
+    "6447395": ["6447395/apps.py"],
 }
 """The files that each release runs as cells, in addition to those of the releases before it."""
 
@@ -160,6 +161,15 @@ def call_apps(sim, cells: dict[str, SimpleNamespace]) -> Iterator[tuple[object, 
         booth = deploy(apps.Booth, gold="A", usd="B", oracle=alice, ounces=10**6, dollars=10**6)
         alice.set_price(booth, "2 B per A")
         yield alice.swap(booth, "A", 1_000).amount_out, 1_996
+    if apps := cells.get("6447395/apps.py"):
+        kiosk = deploy(apps.Kiosk, usd="A", gold="B", stock=10**6)
+        # No key: the app that 0.16.0 deployed has partial swaps, so this is another deploy.
+        router = alice.deploy(apps.Router, usd="A", gold="B", exchange=kiosk)
+        yield alice.use(router.buy(1_000, 500)).returned, 500
+        safe = deploy(apps.Safe, gold="B")
+        owed = safe.owed(alice)
+        alice.use(safe.put(700))
+        yield safe.owed(alice), owed + 700
 
 
 def _read_fields(app: type) -> None:

@@ -42,6 +42,7 @@ def net(monkeypatch):
         "5033c4a",
         "1c4cb8d",
         "713775d",
+        "6447395",
     ],
 )
 def test_each_payment_is_made_once_although_names_have_changed(net, tmp_path, release):
