@@ -61,21 +61,30 @@ def _list_app_values(app: Any) -> list[str]:
 def check_late_flows(app: Any, flows: LateFlows, values: FieldValues) -> None:
     """Raise `InvalidInput` if an amount would miss a callee's payment, or nothing collects one."""
     for use in flows.uses:
-        balance_token = values.resolve(use.balance)
-        late_tokens = _iter_late_tokens(use.payment, values)
-        if any(_may_be_equal(balance_token, token) for token in late_tokens):
+        if _may_miss_payment(use, values):
             raise _explain_use(app, use).make_error()
-    # The circuit lacks such a difference, so a wallet without the class could not name the loss.
+
+    # The circuit lacks these differences, so a wallet without the class could not name the loss.
+    for use in flows.stored_payee_uses:
+        if _may_miss_payment(use, values):
+            raise _explain_stored_payee(app, use).make_error()
     for difference in flows.differences:
         token = values.resolve(difference.balance)
         is_in_bounds = any(_may_be_equal(token, values.resolve(b)) for b in difference.bounds)
         if not is_in_bounds and _may_pay_caller(difference, values):
             raise _explain_difference(app, difference).make_error()
+
     collected_tokens = list(map(values.resolve, flows.collected))
     for payment in flows.payments:
         for token in _iter_late_tokens(payment, values):
             if not any(_may_be_equal(collected, token) for collected in collected_tokens):
                 raise _explain_lost_payment(payment).make_error()
+
+
+def _may_miss_payment(use: LateUse, values: FieldValues) -> bool:
+    balance_token = values.resolve(use.balance)
+    late_tokens = _iter_late_tokens(use.payment, values)
+    return any(_may_be_equal(balance_token, token) for token in late_tokens)
 
 
 def _may_be_equal(balance_token: int | str | None, late_token: int | str | None) -> bool:
@@ -122,6 +131,19 @@ def _explain_difference(app: Any, difference: BalanceDifference) -> Flaw:
     )
 
 
+def _explain_stored_payee(app: Any, use: LateUse) -> Flaw:
+    return Flaw(
+        use.site.line,
+        f"{use.site.label} depends on the change of the app's balance of "
+        f"{_name_asset(app, use.balance)}. But {use.payment.call} can pay that `to=` a stored "
+        "owner, which may be this app, and only a later transaction can collect such a payment. "
+        "So this user would miss it, and a later one would get it",
+        "call an action that pays without `to=`; or let the callee pay the user directly, as in "
+        "receiver=tx.sender. If that payment is somebody else's, such as a fee, use the amount "
+        "that the action returns or was asked for, instead of the change of the balance",
+    )
+
+
 def _name_asset(app: Any, balance: FieldPath) -> str:
     [name] = balance
     asset = {SATS: "sats", identity.TOKEN: "its own token"}.get(name, f"self.{name}")
@@ -152,9 +174,15 @@ def _iter_late_tokens(late_payment: LatePayment, values: FieldValues) -> Iterato
         return
     parameters = list(method.parameters)
     payees: list[object] = [parameters[position] for position in payment.self_positions]
+    sender = Fact(Name.SIGNER, (0,))
     if payment.is_sender:
-        payees.append(Fact(Name.SIGNER, (0,)))
-    for name in _iter_paid_fields(description, method, payees.__contains__):
+        payees.append(sender)
+
+    def is_app(payee: object) -> bool:
+        is_stored = payee != sender and payee not in parameters
+        return payee in payees or (payment.may_be_stored and is_stored)
+
+    for name in _iter_paid_fields(description, method, is_app):
         yield _resolve_paid_token(payment.callee, name, values)
 
 

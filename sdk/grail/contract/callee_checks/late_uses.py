@@ -15,6 +15,7 @@ from functools import partial
 from typing import Any, NamedTuple, cast
 
 from grail.contract.app_class.layout import Layout
+from grail.contract.app_class.other_apps.rules import PendingAction
 from grail.contract.app_class.parameters import iter_parameters
 from grail.contract.app_class.swaps import TRADE_SIGNATURE
 from grail.contract.app_class.utxo_classes import (
@@ -25,6 +26,7 @@ from grail.contract.app_class.utxo_classes import (
     get_fields,
 )
 from grail.contract.callee_checks.field_values import FieldPath
+from grail.contract.callee_checks.fixed_owners import list_fixed_owner_fields
 from grail.contract.compiled import description
 from grail.contract.datatypes.declarations.app_values import AppId
 from grail.contract.datatypes.declarations.chosen_tokens import Chosen
@@ -49,13 +51,15 @@ type Line = tuple[str, int]
 class InterfacePayment(NamedTuple):
     """A call through an interface, whose callee may pay `to=` the app.
 
-    The app is its sender if `is_sender`, and is among its arguments at `self_positions`.
+    The app is its sender if `is_sender`, and is among its arguments at `self_positions`. With
+    `may_be_stored`, it may be any owner that the callee has stored.
     """
 
     callee: FieldPath
     signature: str
     self_positions: tuple[int, ...]
     is_sender: bool
+    may_be_stored: bool = False
 
 
 class LatePayment(NamedTuple):
@@ -100,12 +104,17 @@ class BalanceDifference(NamedTuple):
 
 
 class LateFlows(NamedTuple):
-    """A class's late payments and their uses, and the tokens that any of its actions collects."""
+    """A class's late payments and their uses, and the tokens that any of its actions collects.
+
+    `stored_payee_uses` are differences of balances around a call of an app field, each with a
+    payment of that call to a stored owner. That owner may become the app after its deploy.
+    """
 
     payments: tuple[LatePayment, ...] = ()
     uses: tuple[LateUse, ...] = ()
     collected: frozenset[FieldPath] = frozenset()
     differences: tuple[BalanceDifference, ...] = ()
+    stored_payee_uses: tuple[LateUse, ...] = ()
 
 
 class _ProbedApps(OpenApps):
@@ -115,12 +124,12 @@ class _ProbedApps(OpenApps):
         super().__init__(*arguments)
         self.probes = defaultdict[TokenRef, list[Field]](list)
         self.probed_calls = list[Any]()
-        """For each of a token's probes, the call through an interface; None for an app field."""
+        """For each of a token's probes, the call through an interface, or the app field's name."""
 
     def execute_action(self, action: object) -> object:
         result = super().execute_action(action)
         self._add_probes()
-        self.probed_calls.append(None)
+        self.probed_calls.append(cast(PendingAction, action).field)
         return result
 
     def invoke(self, action: object, pay: object, get: object) -> object:
@@ -160,11 +169,13 @@ def find_late_flows(traced: TracedApp) -> LateFlows:
     collected = frozenset(token for path in paths for token in path.list_collected_tokens())
     assigned_fields = {name for path in paths for name in path.list_assigned_app_values()}
     differences = (each for path in paths for each in path.iter_differences(assigned_fields))
+    stored_payee_uses = (use for path in paths for use in path.iter_stored_payee_uses())
     return LateFlows(
         tuple(dict.fromkeys(payments)),
         tuple(dict.fromkeys(uses)),
         collected,
         tuple(dict.fromkeys(differences)),
+        tuple(dict.fromkeys(stored_payee_uses)),
     )
 
 
@@ -269,26 +280,77 @@ class _PathAnalysis:
         if not _list_interface_calls(self._call):
             return
         paths = self._map_field_paths()
+        for site, balance, measured_calls in self._iter_measured_amounts(self._build_data_flow()):
+            calls = [call for call in measured_calls if not isinstance(call, str)]
+            bounds = tuple(token for call in calls for token in self._list_bounds(call, paths))
+            for call in calls:
+                if call.data.signature == TRADE_SIGNATURE:  # it moves only its two tokens
+                    continue
+                callee = paths.get(self._register(call.app), ())
+                is_fixed = len(callee) == 1 and callee[0] not in assigned_fields
+                yield BalanceDifference(
+                    site,
+                    balance,
+                    call.data.what,
+                    callee if is_fixed else (),
+                    call.data.signature,
+                    bounds,
+                )
+
+    def iter_stored_payee_uses(self) -> Iterator[LateUse]:
+        """Yield the differences of balances around a call of an app field that pays such owners."""
+        if len(self._runs) == 1:  # the path calls no app field
+            return
         flow = self._build_data_flow()
+        for site, balance, calls in self._iter_measured_amounts(flow):
+            for field in (call for call in calls if isinstance(call, str)):
+                for call, token in self._iter_stored_payments(flow, field):
+                    yield LateUse(site, balance, LatePayment(self._locate_action(), call, token))
+
+    def _iter_stored_payments(
+        self, flow: DataFlow, field: str
+    ) -> Iterator[tuple[str, FieldPath | InterfacePayment]]:
+        """Yield what the call of an app field may pay to a stored owner, at any depth."""
+        paths = self._map_field_paths()
+        stored_inputs = set(self._trial.circuit.operations.inputs) - self._find_settled_owners()
+        for route, run in self._runs.items():
+            if route[:1] != (field,):
+                continue
+
+            label = ".".join((*route, run.method_name))
+            for (payee, _), token in zip(run.paid, run.payment_tokens, strict=True):
+                if stored_inputs & flow.find_sources(self._register(payee.field)):
+                    yield label, self._find_token_path(route, token, paths)
+
+            for call in _list_interface_calls(run):
+                signature = call.data.signature
+                if callee := paths.get(self._register(call.app)):
+                    payment = InterfacePayment(
+                        callee, signature, (), is_sender=False, may_be_stored=True
+                    )
+                    yield call.data.what, payment
+
+    def _find_settled_owners(self) -> set[int]:
+        """Return the registers of the owners that no other transaction can turn into the app.
+
+        The user chooses some. The others are the apps in this call, and fields that never change.
+        """
+        registers = self._find_user_inputs()
+        for run in self._runs.values():
+            registers |= self._find_fact(run, Name.SIGNER, 0)
+            registers |= {self._register(own.field) for own in run._own.values()}
+            for name in list_fixed_owner_fields(run._layout.app):
+                registers |= self._find_field(run, name)
+        return registers
+
+    def _iter_measured_amounts(
+        self, flow: DataFlow
+    ) -> Iterator[tuple[AmountSite, FieldPath, list[Any]]]:
+        """Yield each paid or stored difference of a balance, with the calls within it."""
         payouts = self._iter_user_payouts(flow, self._find_own_addresses(()))
         for site, amount in (*payouts, *self._iter_stored_values()):
             for balance, calls in self._iter_measured_calls(flow, amount):
-                if None in calls:
-                    continue
-                bounds = tuple(token for call in calls for token in self._list_bounds(call, paths))
-                for call in calls:
-                    if call.data.signature == TRADE_SIGNATURE:  # it moves only its two tokens
-                        continue
-                    callee = paths.get(self._register(call.app), ())
-                    is_fixed = len(callee) == 1 and callee[0] not in assigned_fields
-                    yield BalanceDifference(
-                        site,
-                        balance,
-                        call.data.what,
-                        callee if is_fixed else (),
-                        call.data.signature,
-                        bounds,
-                    )
+                yield site, balance, calls
 
     def _iter_measured_calls(
         self, flow: DataFlow, value: Field
@@ -315,11 +377,7 @@ class _PathAnalysis:
             for (payee, _), token in zip(run.paid, run.payment_tokens, strict=True):
                 if not route or self._register(payee.field) not in selves:
                     continue
-                if isinstance(token, Chosen):
-                    register = self._register(Field(dict(token.wires), self._trial.circuit))
-                    yield label, paths.get(register, ())
-                else:
-                    yield label, (*route, _name_token(run, token))
+                yield label, self._find_token_path(route, token, paths)
             for call in _list_interface_calls(run):
                 arguments = call.preimage[1 : 1 + len(call.data.arguments)]
                 positions = [
@@ -330,6 +388,15 @@ class _PathAnalysis:
                         callee, call.data.signature, (*positions,), not route
                     )
                     yield call.data.what, payment
+
+    def _find_token_path(
+        self, route: FieldPath, token: object, paths: Mapping[int, FieldPath]
+    ) -> FieldPath:
+        """Return the path of a token that the callee at `route` pays; empty if it is unknown."""
+        if isinstance(token, Chosen):
+            register = self._register(Field(dict(token.wires), self._trial.circuit))
+            return paths.get(register, ())
+        return (*route, _name_token(self._runs[route], token))
 
     def _map_field_paths(self) -> dict[int, FieldPath]:
         """Return the path of each field that holds a token or an app, by its register."""

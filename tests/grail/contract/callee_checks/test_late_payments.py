@@ -1,9 +1,13 @@
 """A callee's payment `to=` its caller arrives only later, so no payout may depend on it."""
 
+from contextlib import nullcontext
+from unittest import mock
+
 import pytest
 from sample_apps.proved_apps import module_of
 
 import grail
+from grail.contract.callee_checks import late_payments
 from grail.errors import InvalidInput
 from grail.examples.apps.erc4626_vault import CallableVault
 
@@ -72,6 +76,38 @@ class Relay(grail.PooledApp, Relayer):
     def relay(self, tx, n: U64):
         tx.call(self.bank.send(n, tx.sender))
 
+class Custodian(grail.PooledApp):
+    asset: Token
+    founder: Owner
+    manager: Owner
+    heirs: grail.Map[Owner, Owner] = grail.Map(capacity=7)
+    bank: Bank
+    payer: Payer
+
+    def start(self, tx):
+        tx.pay_in(self.asset, 100_000)
+    @action
+    def appoint(self, tx, owner: Owner):
+        self.manager = self.heirs[tx.sender] = owner
+    @action
+    def with_fixed_fee(self, tx, n: U64):
+        tx.pay_out(self.asset, 10, to=self.founder)
+        tx.pay_out(self.asset, n)
+    @action
+    def with_fee(self, tx, n: U64):
+        tx.pay_out(self.asset, 10, to=self.manager)
+        tx.pay_out(self.asset, n)
+        return n
+    @action
+    def bequeath(self, tx, n: U64):
+        tx.pay_out(self.asset, n, to=self.heirs[tx.sender])
+    @action
+    def through_bank(self, tx, n: U64):
+        tx.call(self.bank.stored(n))
+    @action
+    def through_payer(self, tx, n: U64):
+        tx.call(self.payer.stored(n))
+
 class Courier(grail.PooledApp, any_token=True):
     usd: Token
     tip: Token
@@ -116,7 +152,8 @@ class Caller(grail.PooledApp):
 SEND = "tx.call(self.callee.send(n, self))"
 COLLECT = "tx.collect(self.usd)"
 PAY_ALL = "tx.pay_out(self.usd, self.holds(self.usd), allow_zero=True)"
-PAY_SWAP = "tx.pay_out(self.usd, tx.swap(self.callee, self.tip, n, get=self.usd, min_out=0), to=to)"
+SWAP = "tx.swap(self.callee, self.tip, n, get=self.usd, min_out=0, partial=True)"
+PAY_SWAP = f"tx.pay_out(self.usd, {SWAP}, to=to)"
 PAY_ALL_LATER = f"{COLLECT}; {PAY_ALL}"
 STORED = "tx.call(self.callee.stored(n))"
 STORED_IN_BOUNDS = "tx.call(self.callee.stored(n), get={self.usd: 0})"
@@ -134,6 +171,11 @@ def deploy(network, callee, body):
     app = bank = alice.deploy(CALLEES.Bank(asset=usd))
     if callee in ("Relay", "Relayer"):
         app = alice.deploy(CALLEES.Relay(asset=usd, bank=bank))
+    elif callee == "Custodian":
+        payer = alice.deploy(CALLEES.Bank(asset=usd), name="PAYER")
+        app = alice.deploy(
+            CALLEES.Custodian(asset=usd, founder=alice, manager=alice, bank=bank, payer=payer)
+        )
     elif callee == "Courier":
         app = alice.deploy(CALLEES.Courier(usd=usd, tip=tip))
     elif callee == "grail.Exchange":
@@ -158,6 +200,10 @@ REJECTED = {
     "an interface's sender": ("Payer", f"tx.call(self.callee.back(n)); {PAY_ALL_LATER}"),
     "a difference around an interface's stored payee": ("Payer", f"{measure(STORED)}; {PAY_GOT}"),
     "a difference around an interface's callee": ("Relayer", f"{measure('tx.call(self.callee.relay(n))')}; {PAY_GOT}"),
+    "a difference around a stored payee": ("Bank", f"{measure(STORED)}; {PAY_GOT}; {COLLECT}"),
+    "a difference around a payee in a map": ("Custodian", f"{measure('tx.call(self.callee.bequeath(n))')}; {PAY_GOT}"),
+    "a difference around a deeper stored payee": ("Custodian", f"{measure('tx.call(self.callee.through_bank(n))')}; {PAY_GOT}"),
+    "a difference around a deeper interface's stored payee": ("Custodian", f"{measure('tx.call(self.callee.through_payer(n))')}; {PAY_GOT}"),
     "a difference with another token in the bounds": ("Payer", f"{measure('tx.call(self.callee.stored(n), pay={self.tip: n})')}; {PAY_GOT}"),
 }  # fmt: skip
 
@@ -170,6 +216,9 @@ ACCEPTED = {
     "an interface that only stores the app": ("Payer", f"tx.call(self.callee.note(n, self), get={{self.usd: n}}); {PAY_ALL_LATER}"),
     "a credited difference of another token": ("Bank", f"had = self.holds(self.tip); {SEND}; got = self.holds(self.tip) - had; {CREDIT}; {COLLECT}"),
     "a credited difference that arrives at once": ("Bank", f"{measure('tx.call(self.callee.note(n, to))')}; {CREDIT}"),
+    "a difference around a callee that pays the user": ("Bank", f"{measure('tx.call(self.callee.send(n, to))')}; {PAY_GOT}"),
+    "a difference around a stored payee of another token": ("Bank", f"had = self.holds(self.tip); {STORED}; got = self.holds(self.tip) - had; {CREDIT}"),
+    "a difference beside a stored payee": ("Custodian", f"tx.call(self.callee.with_fee(n)); {measure(COLLECT)}; self.total += got"),
     "a difference around an interface that pays the user": ("Payer", f"{measure('tx.call(self.callee.send(n, to))')}; {PAY_GOT}"),
 }  # fmt: skip
 
@@ -196,6 +245,7 @@ STORED_DIFFERENCES = {
     "in a map": ("Bank", f"{measure(SEND)}; {CREDIT}", "`credits`"),
     "in a field": ("Bank", f"{measure(SEND)}; self.total += got", "`Caller`"),
     "in a coin": ("Bank", f"{measure(SEND)}; tx.open(self.Claim(owner=to, units=got))", "`Claim`"),
+    "around a stored payee": ("Bank", f"{measure(STORED)}; {CREDIT}", "`credits`"),
     "around an interface's receiver": ("Payer", f"{measure(SEND)}; {CREDIT}", "`credits`"),
     "around an interface's stored payee": ("Payer", f"{measure(STORED)}; {CREDIT}", "`credits`"),
 }
@@ -246,13 +296,28 @@ def test_a_deployed_apps_loss_is_named_and_a_preview_accepts_it():
     check_that_a_swaps_loss_is_named(alice)
 
 
-def test_a_difference_of_balances_that_misses_a_stored_payee_is_named():
-    call = "had = self.holds(self.usd); tx.call(self.callee.stored(n))"
-    body = f"{call}; tx.pay_out(self.usd, self.holds(self.usd) - had, to=to); {COLLECT}"
-    alice, bank, app = deploy(grail.simulate(), "Bank", body)
-    alice.use(bank.note(0, app))
-    with pytest.raises(InvalidInput, match="5,000 USD too little"):
+def test_a_difference_around_a_fee_to_a_changeable_owner_is_rejected_with_ways_out():
+    with_fee = "tx.call(self.callee.with_fee(n))"
+    with pytest.raises(InvalidInput, match=r"callee\.with_fee.*stored owner") as caught:
+        deploy(grail.simulate(), "Custodian", f"{measure(with_fee)}; {PAY_GOT}")
+    assert "returns" in caught.value.hint
+
+    for callee, body in (
+        ("Custodian", f"got = {with_fee}; {PAY_GOT}"),
+        ("Bank", f"{measure('tx.call(self.callee.note(n, to))')}; {PAY_GOT}"),
+        ("Bank", "tx.call(self.callee.send(n, receiver=tx.sender))"),
+    ):
+        alice, _, app = deploy(grail.simulate(), callee, body)
+        had = alice.balance().units("USD")
         alice.use(app.leave(5_000, alice))
+        assert alice.balance().units("USD") - had in (5_000, 5_010)  # she is the manager too
+
+
+def test_a_difference_around_a_fee_to_a_fixed_owner_deploys_and_pays():
+    body = f"{measure('tx.call(self.callee.with_fixed_fee(n))')}; {PAY_GOT}"
+    alice, _, app = deploy(grail.simulate(), "Custodian", body)
+    bob = alice.simulation.wallet("bob")
+    assert bob.use(app.leave(5_000, bob)).gets["USD"] == 5_000
 
 
 def check_that_a_swaps_loss_is_named(alice):
@@ -330,6 +395,16 @@ def deploy_payee(network, callee, body):
     return alice, app
 
 
+def deploying_as_in_0_16():
+    """That release deployed a difference of balances around an app field's stored payee."""
+    check = late_payments.check_late_flows
+
+    def check_other_flows(app, flows, values):
+        check(app, flows._replace(stored_payee_uses=()), values)
+
+    return mock.patch.object(late_payments, "check_late_flows", check_other_flows)
+
+
 def check_loss_is_named(wallet, app, loss, receiver=None):
     call = app.leave(5_000, receiver or wallet)
     with pytest.raises(InvalidInput, match=loss) as caught:
@@ -355,7 +430,8 @@ LOSSES_IN_CIRCUITS = {
 @pytest.mark.parametrize("case", LOSSES | LOSSES_IN_CIRCUITS)
 def test_a_call_that_pays_or_credits_too_little_is_named(network, case):
     callee, body, loss = (LOSSES | LOSSES_IN_CIRCUITS)[case]
-    alice, app = deploy_payee(network, callee, body)
+    with deploying_as_in_0_16() if case in LOSSES else nullcontext():
+        alice, app = deploy_payee(network, callee, body)
     check_loss_is_named(alice, app, loss)
     assert app.waiting == {"USD": 5_000}
 
@@ -368,6 +444,22 @@ def test_a_loss_that_the_circuit_shows_is_named_without_the_class(chain, case):
         without_class = chain.app(app.contract)
         assert without_class.inner.description.python is None
         check_loss_is_named(alice, without_class, loss)
+
+
+def test_a_chain_rejects_a_new_app_with_a_stored_payee_and_opens_a_deployed_one(chain):
+    callee, body, _ = LOSSES["a paid difference"]
+    caller = module_of(CALLER.format(module=CALLEES.__name__, callee=callee, body=body)).Caller
+    with chain.undo():
+        with deploying_as_in_0_16():
+            alice, bank, app = deploy(chain, callee, body)
+        sats = alice.balance().sats
+        with pytest.raises(InvalidInput, match="stored owner"):
+            alice.deploy(caller(usd="USD", tip="TIP", boss=alice, callee=bank))
+        assert alice.balance().sats == sats
+
+        alice.use(bank.note(0, alice))
+        opened = chain.app(app.contract, caller)
+        assert alice.use(opened.leave(5_000, alice)).gets["USD"] == 5_000
 
 
 BOSS_ONLY = "tx.require(tx.sender == self.boss)"

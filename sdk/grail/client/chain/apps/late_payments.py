@@ -139,7 +139,8 @@ class _ChainTrials:
         """Use the class if it is at hand, because the circuit may lack what the author wrote.
 
         The compiler reduces a difference of balances to a constant, unless the token is in the
-        bounds of a call through an interface.
+        bounds of a call through an interface. A deploy rejects most such classes, but the apps of
+        earlier releases remain, and an argument can name the app as the payee.
         """
         late_units = Counter[int]()
         for callee, paid_token, units in _iter_late_payments(self.planned):
