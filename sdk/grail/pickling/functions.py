@@ -14,6 +14,7 @@ from functools import lru_cache
 from types import CellType, CodeType, FunctionType
 from typing import Any, NamedTuple
 
+from grail.contract.checks.copied_globals import LOADED_MARK
 from grail.contract.reflection.instructions import iter_code_objects, summarize_bytecode
 from grail.contract.reflection.missing_code import (
     CodeHeader,
@@ -158,3 +159,4 @@ def fill_function(function: FunctionType, state: FunctionState) -> None:
             cell.cell_contents = state.closure[name]
     for name, value in state.attributes.items():
         setattr(function, name, value)
+    setattr(function, LOADED_MARK, True)

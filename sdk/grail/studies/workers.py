@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import pickle
 import secrets
 import sys
@@ -19,8 +20,11 @@ import cloudpickle
 
 from grail import browser
 from grail.calls.user_warnings import redirect_warnings
+from grail.contract.app_class.utxo_classes import MainUtxo, collect_app_code
+from grail.contract.checks.copied_globals import find_stale_global
 from grail.contract.execution.plain.edits import RulesWarning
 from grail.display import notebook
+from grail.errors import InvalidInput
 from grail.runtime.code_origin import Origin, find_origin, is_gallery_module
 
 MAX_LOADED_FUNCTIONS = 8
@@ -90,6 +94,21 @@ def _read_modification_times() -> dict[str, int]:
     return times
 
 
+class _CurrentCodePickler(cloudpickle.Pickler):  # type: ignore[misc]
+    """Rejects an app's class that reads an outdated copy of a global. A worker could not tell."""
+
+    def reducer_override(self, value: object) -> Any:
+        reduced = super().reducer_override(value)
+        is_by_value = reduced is not NotImplemented
+        if is_by_value and isinstance(value, type) and issubclass(value, MainUtxo):
+            with suppress(InvalidInput):  # the class's deploy reports it
+                if stale := find_stale_global(collect_app_code(value)):
+                    raise pickle.PicklingError(
+                        f"{value.__name__} reads an old copy of {stale.name}"
+                    )
+        return reduced
+
+
 def _pickle_with_user_code(value: object) -> bytes:
     """Pickle the user's functions, classes and constants as they are in this process.
 
@@ -102,8 +121,9 @@ def _pickle_with_user_code(value: object) -> bytes:
             if module.__name__ not in registered:
                 cloudpickle.register_pickle_by_value(module)
                 stack.callback(cloudpickle.unregister_pickle_by_value, module)
-        pickled: bytes = cloudpickle.dumps(value)
-    return pickled
+        buffer = io.BytesIO()
+        _CurrentCodePickler(buffer).dump(value)
+    return buffer.getvalue()
 
 
 @dataclass(frozen=True)

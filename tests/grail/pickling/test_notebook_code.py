@@ -5,6 +5,7 @@ import pickle
 import sys
 import warnings
 from itertools import count
+from textwrap import indent
 from types import ModuleType, SimpleNamespace
 
 import cloudpickle
@@ -15,6 +16,7 @@ from grail.contract.execution.plain.edits import RulesWarning
 from grail.errors import InvalidInput
 from grail.pickling import functions
 from grail.pickling.pickler import Isolated
+from grail.studies.workers import _PortableFunction
 
 pytestmark = pytest.mark.filterwarnings("error::grail.contract.execution.plain.edits.RulesWarning")
 
@@ -441,3 +443,99 @@ def test_each_corrupt_byte_of_the_header_is_rejected(notebook, tmp_path):
         (tmp_path / "saved.pickle").write_bytes(corrupt)
         with pytest.raises(InvalidInput):
             notebook.load()
+
+
+def copy_in_place(value):
+    """Do what a local Dask client does: cloudpickle replaces the methods of the classes."""
+    return pickle.loads(cloudpickle.dumps(value))
+
+
+SETTINGS = "@dataclass\nclass Settings:\n    fee: int\n\nSETTINGS = Settings(30)"
+RULES = "class Rules:\n    @staticmethod\n    def get_fee():\n        return FEE"
+FACTORY = f"def make_shop():{indent(SHOP, '    ')}    return Shop\nShop = make_shop()"
+EDITS = {
+    "a constant": ("", "FEE = 50"),
+    "a helper": ("", "def get_fee():\n    return FEE + 20"),
+    "a list": ("FEES = [30]\ndef get_fee():\n    return FEES[0]", "FEES[0] = 50"),
+    "an object": (f"{SETTINGS}\ndef get_fee():\n    return SETTINGS.fee", "SETTINGS.fee = 50"),
+}
+
+
+@pytest.mark.parametrize("edit", EDITS)
+def test_a_class_that_cloudpickle_has_frozen_is_rejected_after_an_edit(notebook, edit):
+    setup, change = EDITS[edit]
+    notebook.run(setup)
+    copy_in_place(notebook.main.Shop)
+    assert measure_fee(*notebook.deploy_shop()) == 30
+
+    notebook.run(change)
+    with pytest.raises(InvalidInput, match="old copy of get_fee") as caught:
+        notebook.deploy_shop()
+    assert "Shop" in caught.value.hint
+
+    notebook.run(SHOP)
+    assert measure_fee(*notebook.deploy_shop()) == 50
+
+
+@pytest.mark.parametrize(
+    ("setup", "sent"),
+    [(FACTORY, "Shop"), (f"{RULES}\ndef get_fee():\n    return Rules.get_fee()", "Rules")],
+    ids=["a factory's class", "a helper's class"],
+)
+def test_other_frozen_classes_are_rejected_too(notebook, setup, sent):
+    notebook.run(setup)
+    copy_in_place(getattr(notebook.main, sent))
+    notebook.run("FEE = 50")
+    with pytest.raises(InvalidInput, match="old copy"):
+        notebook.deploy_shop()
+
+    notebook.run(setup)
+    assert measure_fee(*notebook.deploy_shop()) == 50
+
+
+def test_a_loaded_class_keeps_its_constant_also_after_a_trip_to_a_worker(notebook):
+    notebook.main.Shop = notebook.reopen(notebook.main.Shop)
+    notebook.run("FEE = 50", HELPER)
+    assert measure_fee(*notebook.deploy_shop()) == 30
+    copy_in_place(notebook.main.Shop)
+    assert measure_fee(*notebook.deploy_shop()) == 30
+
+
+SWEEP = """
+def play(fee):
+    global FEE
+    FEE = fee
+    alice = grail.simulate().wallet("alice")
+    return -alice.use(alice.deploy(Shop).buy()).gets["sats"] - 10_000
+"""
+
+
+def test_a_sweep_in_a_worker_gets_its_own_constant_or_is_rejected(notebook):
+    notebook.run(SWEEP)
+    first_task = cloudpickle.dumps(notebook.main.play)
+    assert pickle.loads(first_task)(40) == 40  # as a thread does, which freezes the class
+    second_task = cloudpickle.dumps(notebook.main.play)
+
+    notebook.restart()
+    notebook.run("FEE = 1", HELPER)  # a spawned worker imports the script again
+    assert pickle.loads(first_task)(50) == 50
+    with pytest.raises(InvalidInput, match="old copy"):
+        pickle.loads(second_task)(50)
+
+
+def test_a_worker_that_imports_the_script_again_keeps_the_values_that_it_was_sent(notebook):
+    sent = cloudpickle.dumps(notebook.main.Shop)
+    notebook.restart()
+    notebook.run("FEE = 1", PHASE, HELPER, SHOP)
+    alice = grail.simulate().wallet("alice")
+    assert measure_fee(alice, alice.deploy(pickle.loads(sent))) == 30
+
+
+def test_a_study_sends_no_frozen_class_to_a_worker(notebook):
+    notebook.run(SWEEP.replace("global FEE\n    FEE = fee", "pass"))
+    copy_in_place(notebook.main.Shop)
+    notebook.run("FEE = 50")
+    sent = cloudpickle.dumps(_PortableFunction(notebook.main.play))
+
+    notebook.restart()
+    assert "old copy" in pickle.loads(sent)(0).reason  # so the parent plays it, and rejects it
