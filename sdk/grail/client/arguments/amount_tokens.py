@@ -21,7 +21,8 @@ from grail.client.arguments.amount_checks import (
 from grail.client.arguments.bare_numbers import reject_bare_amounts
 from grail.client.arguments.list_arguments import find_deploy_lists
 from grail.client.guards.leaf_values import collect_numbers, iter_input_leaves, iter_row_leaves
-from grail.client.lists.entries import BareNumber, ParsedEntries, report_list_argument
+from grail.client.lists.bare_cells import BareNumber
+from grail.client.lists.entries import ParsedEntries, report_list_argument
 from grail.client.prices.declarations import find_declared_price, has_number_price
 from grail.client.prices.written_prices import WrittenPrices
 from grail.contract.app_class.call import DEPLOY
@@ -240,6 +241,14 @@ class AmountTokens:
                     )
         self._reject_bare_amounts(parsed, paths, deploy_leaves, decimals)
         return check_entries(self.labels, parsed, partial(self.list_call_tokens, deploy, inputs))
+
+    def reject_bare_items(
+        self, parsed: ParsedEntries, inputs: Mapping[str, int], decimals: int
+    ) -> None:
+        """As `check_field_entries` for a list field, but check only its bare numbers."""
+        first_item = find_deploy_lists(self.description)[parsed.shape.name][0]
+        deploy_leaves = [*iter_input_leaves(self.description.get_method(DEPLOY).types, inputs)]
+        self._reject_bare_amounts(parsed, [f"{DEPLOY}.{first_item}"], deploy_leaves, decimals)
 
     def _reject_bare_amounts(
         self,

@@ -4,13 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
-from grail.client.lists.entries import BareNumber, ParsedEntries
+from grail.client.lists.bare_cells import BareNumber
+from grail.client.lists.entries import ParsedEntries
 from grail.display.amounts import Denomination
 from grail.errors import InvalidInput
-
-_UNITS_HINT = (
-    'if the list counts the smallest units, pass grail.Amounts(file, "units") or @FILE:units'
-)
 
 
 def reject_bare_amounts(
@@ -36,16 +33,25 @@ def reject_bare_amounts(
 def _suggest_units(parsed: ParsedEntries, tokens: Mapping[BareNumber, Denomination]) -> str:
     first, token = next(iter(tokens.items()))
     name = token.name
+    units_hint = f"if the list counts the smallest units, pass {_format_amounts(parsed, 'units')}"
     if not name:
-        return f"multiply whole tokens by {token.scale:,} first; {_UNITS_HINT}"
+        return f"multiply whole tokens by {token.scale:,} first; {units_hint}"
+
     # `Amounts` gives one token to one column.
     if parsed.has_unit:
         return f'write the unit after each number of this column, as in "5 {name}" or "5 units"'
     if len({(number.field, each) for number, each in tokens.items()}) > 1:
-        return f'write the token after each amount, as in "5 {name}"; {_UNITS_HINT}'
-    code = f'grail.Amounts(file, "{name}")'
-    reference = f"@FILE:{name}"
-    if first.field.name != "value":
-        code = f'grail.Amounts(file, "{name}", field="{first.field.name}")'
-        reference += f":{first.field.name}"
-    return f"if the list counts whole {name}, pass {code} or {reference}; {_UNITS_HINT}"
+        return f'write the token after each amount, as in "5 {name}"; {units_hint}'
+
+    field = "" if first.field.name == "value" else first.field.name
+    whole_tokens = _format_amounts(parsed, name, field)
+    return f"if the list counts whole {name}, pass {whole_tokens}; {units_hint}"
+
+
+def _format_amounts(parsed: ParsedEntries, unit: str, field: str = "") -> str:
+    """Return the code that gives a list its unit. Only a file has a spelling for the shell."""
+    arguments = f'"{unit}", field="{field}"' if field else f'"{unit}"'
+    if not parsed.is_imported:
+        return f"grail.Amounts(rows, {arguments})"
+    options = f"{unit}:{field}" if field else unit
+    return f"grail.Amounts(file, {arguments}) or @FILE:{options}"

@@ -18,7 +18,7 @@ from grail.client.arguments.list_arguments import expand_list_arguments
 from grail.client.exchanges.declarations import find_fee_declaration
 from grail.client.guards.name_clashes import AppWarning, warn_of_hidden_names
 from grail.client.lists.entries import ParsedEntries
-from grail.client.maps.first_entries import read_lists, read_maps
+from grail.client.maps.first_entries import read_lists, read_maps, read_plain_lists
 from grail.client.prices.declarations import has_number_price
 from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.interfaces.constructors import get_initial_values
@@ -218,10 +218,15 @@ class DeployArguments:
         values = _convert_inherited_amounts(app, reader.amounts, values)
         values = _convert_fee(app, reader, values)
         lists = read_lists(app, description, values, unadapted.part)
+        plain_lists = []
+        if decimals or reader.amounts.labels.decimals:
+            plain_lists = read_plain_lists(app, description, values, unadapted.part)
         items = {parsed.shape.name: [item.cells[0] for item in parsed.entries] for parsed in lists}
         values = _convert_prices(reader.amounts, {**values, **items}, options.get("name"), decimals)
         arguments = unadapted.read(description.get_method(DEPLOY), (), values)
         arguments = replace(arguments, decimals=decimals)
+        for parsed in plain_lists:
+            reader.amounts.reject_bare_items(parsed, arguments.private, decimals)
         lists = reader.check_lists(lists, arguments)
         return cls(app, description, reader, values, arguments, lists)
 

@@ -14,7 +14,7 @@ from typing import Any
 from grail.client.arguments.private_arguments import mask_errors
 from grail.client.prices.declarations import Pair, find_declared_price, has_number_price
 from grail.contract.compiled.description import Method
-from grail.contract.datatypes.abi.composites import ListOf, TextItems
+from grail.contract.datatypes.abi.composites import CheckedItems, ListOf
 from grail.contract.datatypes.abi.defined import OptionalType, RecordType
 from grail.contract.datatypes.abi.scalars import APP, TOKEN, Integer
 from grail.contract.datatypes.abi.types import AbiType, join_path, prefix_errors
@@ -120,7 +120,7 @@ class WrittenPrices:
                 return self._convert_record(path, type_, value)
             case ListOf(), [*items]:
                 converted = [self._convert_item(path, type_, item) for item in items]
-                return TextItems(converted) if isinstance(value, TextItems) else converted
+                return CheckedItems(converted) if isinstance(value, CheckedItems) else converted
         return value
 
     def check_amount(self, path: str, text: AmountText) -> None:

@@ -19,6 +19,7 @@ from grail.contract.app_class.call import DEPLOY
 from grail.contract.app_class.escrow import get_hinted_escrows
 from grail.contract.app_class.secret import Secret
 from grail.contract.app_class.utxo_classes import CARRIER, SATS, get_hinted_coin_classes
+from grail.contract.datatypes.abi.composites import CheckedItems
 from grail.contract.datatypes.abi.defined import Compound
 from grail.contract.datatypes.abi.scalars import (
     APP,
@@ -454,10 +455,11 @@ class Replayer:
                     state, get_stored_type_name(FIELD_CLASSES[hint]), argument
                 )
             elif isinstance(hint, ListType):
-                arguments[name] = hint.build_list(
+                items = hint.build_list(
                     argument.rows,
                     lambda t, n: self._translate_value(state, get_stored_type_name(t), n),
                 )
+                arguments[name] = CheckedItems(items)
             elif isinstance(hint, MessageType):
                 arguments[name] = self._sign_message(state, hint, argument)
             elif get_hinted_escrows(hint):
@@ -548,7 +550,8 @@ class Replayer:
             keys, values = (
                 [cells if len(cells) > 1 else cells[0] for cells in part] for part in (keys, values)
             )
-            initial_values[shape.name] = keys if shape.is_set else [*zip(keys, values, strict=True)]
+            entries = keys if shape.is_set else zip(keys, values, strict=True)
+            initial_values[shape.name] = CheckedItems(entries)
         app = plain.rules.app(**initial_values | self._translate_arguments(state, row))
         wallet = self._translate_owner(row.sender)
         decimals = self._world.get_denomination(state.tokens[0]).decimals

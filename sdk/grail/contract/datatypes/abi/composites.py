@@ -61,8 +61,8 @@ class Items:
     rows: tuple[tuple[int, ...], ...]
 
 
-class TextItems(list[Any]):
-    """A list from a command or the JSON API, which check its bare numbers themselves."""
+class CheckedItems(list[Any]):
+    """A list whose bare numbers count units: a command, the JSON API or a replay has checked it."""
 
 
 @dataclass(frozen=True)
@@ -155,14 +155,14 @@ class ListOf(AbiType):
             )
         items = split_on_commas(text, self.types[0])
         if len(self.types) == 1:
-            return TextItems(map(self._parse_none_cells, items))
+            return CheckedItems(map(self._parse_none_cells, items))
         rows = [tuple(map(str.strip, item.split(":"))) for item in items]
-        return TextItems(map(self._parse_none_cells, rows))
+        return CheckedItems(map(self._parse_none_cells, rows))
 
     def from_json(self, value: object) -> object:
         """Accept a JSON array or a string."""
         if isinstance(value, list):
-            value = TextItems(map(self._parse_none_cells, value))
+            value = CheckedItems(map(self._parse_none_cells, value))
         return super().from_json(value)
 
     def _parse_none_cells(self, item: Any) -> Any:
