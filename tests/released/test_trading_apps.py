@@ -6,6 +6,7 @@ whole lots for 100 USD each, and has already kept the rest of one purchase: 50 U
 
 import importlib
 import sys
+import warnings
 from types import ModuleType
 
 import pytest
@@ -80,7 +81,6 @@ def test_an_app_whose_class_is_in_the_dump_keeps_its_rules(tmp_path):
         check_partial_swap(bob, lots)
 
 
-<<<<<<< Updated upstream
 def test_an_app_whose_class_is_imported_warns_of_its_new_rule():
     apps_of(RELEASE)
     with pytest.warns(RulesWarning, match=UPGRADE_STEP):
@@ -107,16 +107,6 @@ def test_a_deployed_app_opens_with_its_class_after_the_upgrade_step(net, request
     check_partial_swap(net.existing("bob"), net.app("LOTS", router_class))
     fork = grail.simulate(fork=net)
     assert fork.wallet("bob").use(fork.app("LOTS").buy(1_030, 500)).returned == 500
-=======
-def test_an_app_whose_class_is_imported_warns_of_its_new_rule_and_keeps_its_state():
-    apps_of(RELEASE)
-    with pytest.warns(RulesWarning):
-        _, bob, router, lots = grail.load(DUMPS / "swaps-imported.pickle")
-    assert lots.state.holds["USD"] == 50
-    assert bob.use(router.buy(1_000, 495)).returned == 498
-    with pytest.raises(grail.errors.Unsatisfied):  # the module lacks `partial=True`
-        bob.use(lots.buy(1_030, 500))
->>>>>>> Stashed changes
 
 
 def test_a_dumped_class_deploys_and_trades():
