@@ -25,7 +25,7 @@ def test_a_call_between_apps_reads_the_callees_annotations_once():
     assert not read_annotations.called
 
 
-def test_deposits_look_for_an_edit_once_after_each_deploy():
+def test_deposits_and_swaps_look_for_an_edit_once_after_each_deploy():
     alice, pair = deploy_pair()
 
     def count_checks():
@@ -33,6 +33,8 @@ def test_deposits_look_for_an_edit_once_after_each_deploy():
         with spy as change:
             for _ in range(2):
                 alice.add_liquidity(pair, 10**6, 10**6)
+                with alice.together() as block:
+                    block.swap(pair, "USD", 10**4)
         return change.call_count
 
     assert count_checks() == 1

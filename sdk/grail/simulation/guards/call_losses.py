@@ -16,6 +16,7 @@ from grail.client.exchanges.sizes import (
 from grail.client.guards.call_losses import CallLoss
 from grail.client.guards.callee_trades import CalleeTrade, is_exempt_from_bound, measure_callee_loss
 from grail.client.guards.leaf_values import flatten_inputs, replace_input_leaves
+from grail.client.guards.trade_limits import Quoted
 from grail.client.liquidity.declarations import read_pool_rules
 from grail.client.liquidity.direct_deposits import find_deposit_loss
 from grail.client.liquidity.guards import DepositLoss
@@ -42,7 +43,7 @@ def measure_call_loss(plan: Plan, fair_world: World | None = None) -> CallLoss:
     is_exchange = app.outline.trades is not None
     callee_loss = None
     if exchange_calls := list_exchange_calls(plan):
-        if not is_exempt_from_bound(quote_plan(plan), len(plan.called)):
+        if not _is_exempt(plan):
             trades = [_read_callee_trade(call, fair_world) for call in exchange_calls]
             callee_loss = measure_callee_loss(trades, tokens)
         elif not is_exchange:
@@ -65,6 +66,14 @@ def measure_call_loss(plan: Plan, fair_world: World | None = None) -> CallLoss:
         loss = _find_deposit_loss(plan, arguments, is_lopsided=bool(warning)) or loss
     own_loss = CallLoss(loss, warning, is_exchange, is_simulated=True, is_purchase=fixes_output)
     return own_loss.add_callee_loss(callee_loss)
+
+
+def _is_exempt(plan: Plan) -> bool:
+    # The sender's payments often decide, and the whole quote takes as long as the call.
+    gets = {("", token): units for token, units in label_gets(plan).items()}
+    if not is_exempt_from_bound(Quoted(plan.height, gets, {}, {}), len(plan.called)):
+        return False
+    return is_exempt_from_bound(quote_plan(plan), len(plan.called))
 
 
 def list_exchange_calls(plan: Plan) -> list[Plan]:
