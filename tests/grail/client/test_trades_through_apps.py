@@ -280,7 +280,7 @@ def test_a_simulation_does_not_warn_a_liquidator_or_a_keeper():
         assert sim.wallet("bob").use(router.close_deposit()).gets["B"] > 0
 
     with alice.keep() as keeper:
-        with sim.undo(), pytest.warns(UserWarning, match="price impact"):
+        with sim.undo(), pytest.warns(UserWarning, match="this trade is large"):
             alice.use(router.close_deposit())
         keeper.on_block(lambda: router.state.deposits and alice.use(router.close_deposit()))
         keeper.step()

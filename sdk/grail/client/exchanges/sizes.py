@@ -33,7 +33,7 @@ At this factor, a provider to a constant product loses a fifth of what he pays i
 MIN_TRIAL_UNITS = 1_000
 """A trial trade of fewer units is too coarse to show a price."""
 
-_SMALL_TRADE_PRICE = "the price for small amounts: this trade is large for this app"
+SMALL_TRADE_PRICE = "the price for small amounts: this trade is large for this app"
 
 QuoteFunction = Callable[[dict[str, int]], Mapping[str, int]]
 """Plans the call with other arguments, and returns what its sender gets."""
@@ -155,7 +155,7 @@ def measure_declared_trade_loss(
         if (fair := measure_fair_output(plan)) is None:
             continue
         pair = tokens.get_pair(token_in, token_out)
-        loss = TradeLoss(-flow_in, amount_out, fair, pair, _SMALL_TRADE_PRICE)
+        loss = TradeLoss(-flow_in, amount_out, fair, pair, SMALL_TRADE_PRICE)
         if not is_loss_too_high(loss.basis_points):
             break
     return loss
@@ -171,7 +171,7 @@ def _compare_with_small_trade(
     if min(small_trade) < MIN_TRIAL_UNITS:
         return None
     fair = small_trade[1] * amount_in // small_trade[0]
-    return TradeLoss(amount_in, amount_out, fair, tokens, _SMALL_TRADE_PRICE)
+    return TradeLoss(amount_in, amount_out, fair, tokens, SMALL_TRADE_PRICE)
 
 
 def format_lopsided_deposit_warning(

@@ -16,6 +16,7 @@ from typing import NamedTuple
 from grail.apps.pool.price_impact import TradeLoss
 from grail.calls.block_hooks import is_in_automated_call
 from grail.client.exchanges.sizes import (
+    SMALL_TRADE_PRICE,
     QuoteFunction,
     find_trade_parameter,
     measure_declared_trade_loss,
@@ -78,6 +79,6 @@ def measure_callee_loss(trades: Sequence[CalleeTrade], tokens: Denominations) ->
     if highest is None:
         return None
 
-    exchanges = " and ".join(trades[index].exchange for index in sorted(highest.steps))
-    reference = f"the price for small amounts: this call makes a large trade at {exchanges}"
-    return replace(highest.loss, reference=reference)
+    # Users filter the warning by "this trade is large", as the manual shows.
+    exchanges = " then ".join(trades[index].exchange for index in sorted(highest.steps))
+    return replace(highest.loss, reference=f"{SMALL_TRADE_PRICE}, which trades at {exchanges}")
