@@ -7,13 +7,14 @@ A `grail.Exchange` needs no check here: the reader of arguments replaces it with
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from grail.contract.app_class.interfaces.signatures import check_app_offers
 from grail.contract.compiled.description import Method
 from grail.contract.datatypes.abi.composites import ListOf
 from grail.contract.datatypes.abi.scalars import APP
+from grail.contract.datatypes.abi.types import AbiType
 from grail.errors import InvalidInput
 
 
@@ -41,7 +42,7 @@ def iter_app_arguments(
         # An app is a parameter itself, a list's item, or a part of such an item: never in a record.
         if isinstance(type_, ListOf):
             rows = type_.list_input_names(parameter, type_.most)
-            types = type_.types
+            types: Sequence[AbiType] = type_.types
             classes = hint.parts if hint else [None] * len(types)
         else:
             rows = [[parameter]]
