@@ -40,10 +40,10 @@ def view_coins_after(app: AppReader, stage: TxStage) -> list[CoinView]:
 
     with suppress(GrailError):
         chain = load_app_at(app, version, stage)
-        coins = read_coin_changes(app.make_decoder(chain), app.contract, stage).after[1:]
+        changes = read_coin_changes(app.make_decoder(chain), app.contract, stage)
         return [
             replace(coin, fields={**coin.fields, **app._run_coin_queries(chain, coin)})  # noqa: SLF001 -- users see a reader's public names
-            for coin in coins
+            for coin in changes.after[1:]
         ]
     return coins
 
