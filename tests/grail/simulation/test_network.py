@@ -189,7 +189,7 @@ def test_a_preview_is_held_to_its_result(alice, till):
 def test_a_step_follows_the_step_before_it(sim, alice, till):
     other = alice.deploy(Till(gold="GOLD"), name="OTHER")
     alice.use(till.add(1_000))
-    with sim.wallet("zoe").together(at_least={"GOLD": 0}) as t:
+    with sim.wallet("zoe").together(at_least={"GOLD": 0}, slippage="50%") as t:
         t.use(other.add(t.use(till.take(2)).gets["GOLD"]))
         alice.use(till.take(2))
     assert (t.receipt.gets, other.state.holds["GOLD"]) == ({}, 250)
