@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterator
+from types import FunctionType
 
 from grail.auditing import collecting, locked_funds, losses, thief
 from grail.auditing.exemptions import EXEMPTIONS
@@ -63,7 +64,7 @@ class Scope:
         for name in self._own:
             if name in doubtful:
                 self._reasons[name] = "it has a warning, so it may check nothing"
-            elif not summarize_bytecode(getattr(app, name).__code__).names:
+            elif _reads_nothing(getattr(app, name)):
                 self._reasons[name] = "it reads nothing, so it always holds"
 
         attempted = _list_attempted_checks(search)
@@ -136,6 +137,15 @@ class Scope:
     def _list_built_in_checks(self) -> list[str]:
         """Return the built-in checks that apply to the class, and that it does not override."""
         return [name for name in _REASONS if name in self._applicable and name not in self._own]
+
+
+def _reads_nothing(invariant: object) -> bool:
+    """Return whether an invariant uses no attribute and calls nothing, as `return True` does."""
+    if not isinstance(invariant, FunctionType):
+        return False
+    code = summarize_bytecode(invariant.__code__)
+    has_call = any(opname.startswith("CALL") for opname in code.opnames)
+    return not (code.names or has_call)
 
 
 def _describe_callee_gaps(search: Search) -> Iterator[str]:

@@ -199,7 +199,7 @@ class SwapAttack:
             name = self._name_pool(route, state, [pool.name for pool in pools.values()])
             key = name, index, route.tokens
             if key not in self._pool_chains:
-                tokens = [self._chain.named[token] for token in route.tokens]  # type: ignore[index]
+                tokens = sorted(token for token in self._chain.tokens if token in route.tokens)
                 self._pool_chains[key] = create_pool_chain(name, index, tokens)
 
             ratio = self._read_source_ratio(route, state) or RATIOS[variant]
