@@ -204,8 +204,8 @@ class SimulatedReader(ArgumentReader):
         return state.app.script
 
 
-FastConverter = Callable[[Any, World], int | Coins | None]
-"""Converts the commonest forms of an argument. Returns None for any other form."""
+FastConverter = Callable[[Any, World], Any]
+"""Converts the commonest forms of an argument to a number or to `Coins`, and others to None."""
 
 
 def _make_integer_converter(allowed: range) -> FastConverter:
