@@ -228,7 +228,10 @@ class OnChain:
         def after_broadcast(job: Outgoing, tx: Tx) -> None:
             on_sent(f"{job.what} {tx.txid}")
 
-        token = KEEPER_OBSERVER.set(OutboxObserver(before_store, after_broadcast))
+        def has_made(txid: Txid) -> bool:
+            return str(txid) in self.progress.state.pending
+
+        token = KEEPER_OBSERVER.set(OutboxObserver(before_store, after_broadcast, has_made))
         try:
             with open_payments.detach_context():
                 yield

@@ -13,7 +13,7 @@ NO_KIND = ""
 """For calls that pay only a fee, or return the wallet's own money, such as a merge or a peg-in."""
 
 APP_CALLS = "apps"
-"""Actions, blocks, orders, and deploys that pay into their app."""
+"""Actions, blocks, orders, and deploys that pay more than their fee."""
 
 DEPOSITS = "deposits"
 

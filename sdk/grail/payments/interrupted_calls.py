@@ -18,6 +18,7 @@ is deleted when somebody gets the receipt.
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable
 
 from grail.bitcoin.tx import Tx
@@ -37,7 +38,7 @@ ERROR_CODE = "interrupted_call"
 
 _ACKNOWLEDGE_HINT = add_web_wording(
     "If you want this call too, run wallet.acknowledge('{txid}'), or `grail acknowledge "
-    "{same_txid}`, and make this call again; or give it a key: once=KEY or --once KEY",
+    "{arguments}`, and make this call again; or give it a key: once=KEY or --once KEY",
     web="If you want this call too, use Acknowledge under Pending calls (POST acknowledge), and "
     "make this call again; or give it an Idempotency-Key",
 )
@@ -149,12 +150,20 @@ def mark_acknowledged(session: SendContext, txids: Iterable[Txid]) -> None:
             pending.mark_acknowledged(txid)
 
 
+def close_deposit(session: SendContext, txid: Txid) -> None:
+    """End a deposit's call after its user has pegged it in or taken it back, and so knows of it."""
+    if KEEPER_OBSERVER.get() is None:  # a keeper's peg-in tells the user nothing
+        session.outbox.close(txid)
+
+
 def make_interrupted_call_error(session: SendContext, script: bytes, job: Outgoing) -> InvalidInput:
     """Return the error for a call that may be the repeat of this interrupted one."""
     status = session.outbox.get_status(job, session.ledger)
     txid = status.by or job.txid  # a fee bump may have replaced it
     summary = hints.describe_pending_tx(session, script, job)
-    advice = [_ACKNOWLEDGE_HINT.format(txid=txid, same_txid=txid)]
+    wallet_name = session.labels.owners.get(script, "NAME")
+    arguments = f"{txid} --wallet {shlex.quote(wallet_name)}"
+    advice = [_ACKNOWLEDGE_HINT.format(txid=txid, arguments=arguments)]
 
     if status.state == DROPPED:
         outcome = "may still pay"
@@ -165,9 +174,10 @@ def make_interrupted_call_error(session: SendContext, script: bytes, job: Outgoi
         outcome = "has paid"
 
     progress = find_progress(session, job.txid)
-    if progress is not None and progress.is_partly_paid:
+    if progress is not None:
         summary = f"{progress.record.what} ({progress.describe()})"
-        advice.append(f"To finish the interrupted call, {hints.FINISH_PARTS_HINT}")
+        if progress.is_partly_paid and progress.is_resumable:
+            advice.append(f"To finish the interrupted call, {hints.FINISH_PARTS_HINT}")
 
     return InvalidInput(
         f"not sent: an interrupted call {outcome}, and this call may be its repeat. "

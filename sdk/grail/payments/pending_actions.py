@@ -126,10 +126,18 @@ async def cancel_call(
                 receipt = await _double_spend(session, account, targets, others, rate, check=check)
                 _keep_listed(session, targets)
             if not is_dry_run:
-                await mark_given_up(session, [each.record for each in multipart_calls])
+                await _give_up_parts(session, [each.record for each in multipart_calls])
         return receipt
 
     return await retry_while_coins_locked(session, script, attempt_cancel)
+
+
+async def _give_up_parts(session: Session, records: Sequence[MultipartRecord]) -> None:
+    """Drop the rests of these calls. The user has chosen them, and is told what they have paid."""
+    for progress in await mark_given_up(session, records):
+        if progress.open:
+            for part in progress.paid_parts.values():
+                session.outbox.close(part.status.txid)
 
 
 async def dismiss_call(session: Session, script: bytes, txid: Txid) -> None:

@@ -14,6 +14,7 @@ from scenarios.page_world import Served
 
 import grail
 from grail import SATS, U64, OwnToken, Token, action
+from grail.apps.batch.rules import Exchange
 from grail.apps.zkbtc import peg_out_parts
 from grail.errors import CoinsTaken, InvalidInput, Refused, Superseded
 from grail.payments import send, steps
@@ -37,6 +38,18 @@ class Ticket(Jar):
     @action
     def buy(self, tx, n: U64):
         tx.mint(n, token=self.seat)
+
+
+class Licensed(grail.PooledApp):
+    count: U64 = 0
+
+    def start(self, tx, price: U64, author: grail.Owner):
+        tx.pay_in(SATS, price)
+        tx.pay_out(SATS, price, to=author)
+
+    @action
+    def add(self, tx):
+        self.count = tx.height
 
 
 class Counter(grail.PooledApp):
@@ -143,6 +156,9 @@ CALLS = {
     "pool": lambda _, bob, n: bob.create_pool("GOLD", 10 * n, "USD", 10 * n),
     "deploy": lambda _, bob, n: bob.deploy(Jar, sats=n),
     "deploy in parts": lambda _, bob, n: bob.deploy(Ticket, sats=n),
+    "deploy for a price": lambda net, bob, n: bob.deploy(
+        Licensed, price=n, author=net.wallet("dora")
+    ),
     "payment": lambda _, bob, n: bob.pay(n, "dora"),
     "sweep": lambda _, bob, _n: bob.pay("max", "dora"),
     "transfer": lambda _, bob, n: bob.transfer("USD", n, "dora"),
@@ -159,6 +175,7 @@ SAME_KIND = [
     ("pool", "deploy"),
     ("deploy", "action"),
     ("swap", "deploy in parts"),
+    ("deploy for a price", "deploy for a price"),
     ("payment", "transfer"),
     ("transfer", "payment"),
     ("payment", "sweep"),
@@ -229,15 +246,32 @@ def test_a_keeper_is_not_stopped_and_does_not_end_its_owners_rejection(net, bob,
     net.mine(blocks + 1)
 
     receipts = []
-    amount = 50_000 if blocks else 60_000
     keeper = bob.keep()
-    keeper.on_block(lambda: receipts.append(bob.swap("ONE", "USD", amount)))
+    keeper.on_block(lambda: receipts.append(bob.swap("ONE", "USD", 50_000)))
     net.mine()
     keeper.stop()
 
     assert receipts
     assert not any(receipt.earlier for receipt in receipts)
     assert_stopped(net, lambda: bob.swap("ONE", "USD", 70_000), txid)
+
+
+def test_an_order_of_the_batch_exchange_can_be_cancelled(net, bob):
+    exchange = Exchange(asset_a="GOLD", asset_b="USD", fee=30)
+    market = net.wallet("alice").deploy(exchange, a=10**7, b=10**7)
+    net.mine()
+    bob.place(market, {"USD": 10_000, SATS: 1_500}, least=9_000)
+    net.mine(7)
+
+    interrupt_paid(lambda: bob.swap("ONE", "USD", 50_000))
+    net.mine()
+    bob.use(market.cancel(*market.positions))
+    assert not market.positions
+
+
+def test_the_faucet_is_never_stopped(net, bob):
+    interrupt_paid(lambda: net.faucet(bob, 10_000))
+    assert not net.faucet(bob, 20_000).earlier
 
 
 # ---- calls that may still pay
@@ -349,6 +383,28 @@ def test_a_retry_that_reports_a_lost_call_still_ends_the_rejection_by_a_paid_one
     assert str(bob.swap("ONE", "USD", 50_000).txid) == txid
 
 
+def test_S18_only_its_users_successful_peg_in_ends_a_deposits_call(net, bob):
+    txid = interrupt_paid(lambda: bob.deposit(50_000))
+    net.mine()
+    [deposit] = bob.deposits()
+    for too_early in bob.peg_in, bob.recover:
+        with pytest.raises(InvalidInput):
+            too_early(deposit)
+    assert_stopped(net, lambda: bob.deposit(60_000), txid)
+
+    net.mine(6)
+    with net.undo():
+        keeper = bob.keep()
+        keeper.on_block(lambda: [bob.peg_in(each) for each in bob.deposits()])
+        net.mine()
+        keeper.stop()
+        assert not bob.deposits()
+        assert_stopped(net, lambda: bob.deposit(60_000), txid)
+
+    bob.peg_in(deposit)
+    assert not bob.deposit(50_000).earlier
+
+
 def test_the_txid_of_a_fee_bump_is_named_and_accepted(net, bob):
     first = interrupt_paid(lambda: bob.pay(50_000, "dora"))
     bump = bob.raise_fee(first, 20, by="replacement")
@@ -373,8 +429,8 @@ def test_the_api_and_the_page_offer_the_acknowledgement(net, bob):
         error = api.post("pay", status=400, **payment)
         assert (error["error_code"], error["details"]) == ("interrupted_call", {"txid": txid})
         assert "POST acknowledge" in error["hint"]
-        [call] = api.get("wallets/bob/pending")
-        assert call["needs_acknowledgement"]
+        [call] = api.post("give-up", wallet="bob")["pending"]
+        assert (call["state"], call["needs_acknowledgement"]) == ("paid", True)
         assert f"acknowledge-bob-{txid}" in api.http.get(api.url).text
 
         [call] = api.post("acknowledge", wallet="bob", txid=txid)
@@ -415,6 +471,18 @@ def test_S18_a_peg_out_whose_parts_are_all_paid_is_acknowledged_as_a_whole(net, 
     bob.acknowledge(caught.value.details["txid"])
     bob.peg_out(250_000)
     assert before - bob.balance(net.zkbtc) == 500_000
+
+
+@pytest.mark.usefixtures("_small_parts")
+def test_S18_giving_up_does_not_end_the_rejection_for_a_paid_part(net, bob):
+    before = bob.balance(net.zkbtc)
+    txid = interrupt_paid(lambda: bob.peg_out(250_000))
+    net.mine()
+    bob.give_up()
+    assert_stopped(net, lambda: bob.peg_out(240_000), txid)
+
+    bob.peg_out(250_000)
+    assert before - bob.balance(net.zkbtc) == 250_000
 
 
 # ---- calls that are not interrupted
@@ -475,12 +543,15 @@ def test_S18_an_interrupted_submission_stops_the_next_psbt(net):
     outside = OutsideWallet()
     carol = net.import_wallet("carol", outside.descriptor)
     net.faucet(carol, 10**7)
+    net.faucet(carol, 10**7)
     signed = outside.sign(carol.prepare.pay(50_000, "dora").psbt)
+    also_signed = outside.sign(carol.prepare.pay(49_000, "dora").psbt)
     txid = interrupt_paid(lambda: carol.submit(signed))
 
+    assert_stopped(net, lambda: carol.submit(also_signed), txid)
     assert_stopped(net, lambda: carol.prepare.pay(60_000, "dora"), txid)
     carol.acknowledge(txid)
-    carol.prepare.pay(60_000, "dora")
+    carol.submit(also_signed)
 
 
 # ---- records of 0.16.0 and older

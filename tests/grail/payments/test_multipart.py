@@ -272,7 +272,8 @@ def test_a_new_peg_out_may_not_stand_in_for_a_retry(net, first_key, units, once)
         with pytest.warns(UserWarning, match="cut short"):
             alice.peg_out(units, alice)
     with net.undo():
-        alice.give_up()
+        [paid_part] = alice.give_up()
+        alice.acknowledge(paid_part)
         alice.peg_out(units, "bob", once=once)
         assert count_burned(net) == PART + units
     alice.retry()
@@ -292,7 +293,8 @@ def test_giving_up_says_what_is_paid_and_sends_no_more(net, once):
     paid, cancellation = alice.give_up()
     assert (f"{PART:,}" in paid.notice, cancellation.earlier) == (True, False)
     net.mine(6)
-    assert (alice.retry(), count_burned(net), list_pending(net)) == ([], PART, [])
+    [paid_part] = alice.retry()
+    assert (paid_part.earlier, count_burned(net), list_pending(net)) == (True, PART, [])
     alice.peg_out(UNITS, "bob", once=once)
     assert count_burned(net) == (UNITS if once else PART + UNITS)
 

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from grail.display import format_amount
 from grail.display.amounts import NO_DECIMALS
 from grail.errors import InvalidInput
+from grail.payments.call_kinds import find_kinds
 from grail.payments.multipart.old_peg_outs import read_old_peg_out, read_old_peg_outs
 from grail.payments.multipart.records import MultipartRecord
 from grail.payments.operation import make_keyed_intent
@@ -94,11 +95,15 @@ class CallProgress:
 
     def describe_given_up(self, format_units: AmountFormatter = _format_units) -> str:
         """Tell the user of a cancellation what stays paid, and what a repeat would do."""
-        repeat = (
-            "The same call again starts from zero"
-            if self.record.key is None
-            else "The same call with its key would send only the rest"
-        )
+        if self.record.key is not None:
+            repeat = "The same call with its key would send only the rest"
+        elif self.record.token:
+            repeat = (
+                "The same call again sends only the rest while this one is listed as pending, and "
+                "starts from zero afterwards"
+            )
+        else:
+            repeat = "The same call again starts from zero"
         return (
             f"the {self.record.what} was partly done, which cannot be undone "
             f"({self.describe(format_units)}). {repeat}"
@@ -183,8 +188,9 @@ def make_paid_part_record(session: SendContext, progress: CallProgress) -> Outgo
 async def mark_given_up(
     session: SendContext, records: Collection[MultipartRecord]
 ) -> list[CallProgress]:
-    """Record that Retry must not send these calls' other parts, and close those that are paid.
+    """Record that Retry must not send these calls' other parts.
 
+    Paid parts with a kind stay pending, so that a restarted program does not pay them twice.
     The caller has locked the records, and cancelled their unpaid transactions.
     """
     outbox = session.outbox
@@ -201,7 +207,9 @@ async def mark_given_up(
 
         outbox.multipart.save(call.record)
         for part in call.paid_parts.values():
-            outbox.close(part.status.txid)
+            job = outbox.pending.get(part.status.txid)
+            if job is not None and not find_kinds(job):
+                outbox.close(job.txid)
         calls.append(call)
     return calls
 

@@ -3,6 +3,7 @@
 import inspect
 from decimal import Decimal
 
+import numpy as np
 import pytest
 from sample_apps.ledger_bank import open_bank
 
@@ -42,10 +43,11 @@ def list_credits(net):
     return {str(state.owners[account]): units for account, units in state.credit.items()}
 
 
-def test_min_of_a_linked_amount_never_exceeds_its_cap(net):
+@pytest.mark.parametrize("number_type", [int, np.int64])
+def test_min_of_a_linked_amount_never_exceeds_its_cap(net, number_type):
     bank, t = net.app("BANK"), net.wallet("bob").together()
     bought = t.swap("ONE", "USD", 10**6).amount_out
-    t.use(bank.give(min(bought, int(bought) + 1)))
+    t.use(bank.give(min(bought, number_type(int(bought) + 1))))
     line = inspect.currentframe().f_lineno - 1
     make_gold_cheaper(net)
 

@@ -194,9 +194,10 @@ def test_an_equal_block_is_not_the_repeat_of_one_that_is_still_running(bob):
 @pays_besides
 def test_a_keepers_block_is_not_the_repeat_of_its_owners(bob):
     interrupt(buy_and_sell(bob).send)
-    token = KEEPER_OBSERVER.set(OutboxObserver(lambda _: None, lambda *_: None))
+    token = KEEPER_OBSERVER.set(OutboxObserver(lambda _: None, lambda *_: None, lambda _: False))
     try:
         assert not buy_and_sell(bob, 1_001).send().earlier
+        assert not buy_and_sell(bob).send().earlier
     finally:
         KEEPER_OBSERVER.reset(token)
 
