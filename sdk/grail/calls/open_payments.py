@@ -37,6 +37,9 @@ SAFE_TO_REPEAT_HINT = add_web_wording(
 NOTHING_PAID_HINT = "stopped in time: this call has paid nothing, and will pay nothing"
 """The hint for a call that Ctrl-C stopped before it sent anything to operators or to the node."""
 
+EARLIER_PAYMENT_ATTRIBUTE = "_earlier_payment"
+"""The attribute of an error that has the txid by which an earlier run of its call has paid."""
+
 
 class PaymentScope:
     """Records what a running call has paid, and whether its caller has received the result.
