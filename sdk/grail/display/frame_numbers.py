@@ -46,12 +46,31 @@ class _Number(PlainScalar):
         return type(builtin(self)), (builtin(self),)
 
 
+def _make_comparison(compare: Callable[[int, Any], bool]) -> Callable[[Integer, Any], Any]:
+    """Let another subclass of `int` compare itself, as Python does beside a plain `int`.
+
+    A `together` block must see each comparison of its amounts, as in `min(amount, cell)`.
+    """
+
+    def apply(self: Integer, other: Any) -> Any:
+        if isinstance(other, int) and type(other) not in (int, Integer):
+            return NotImplemented
+        return compare(self, other)
+
+    return apply
+
+
 class Integer(int, _Number):
     """A value of a column, or what was computed from it."""
 
     def __new__(cls, value: int) -> Self:
         """Wrap an integer."""
         return int.__new__(cls, value)
+
+    __lt__ = _make_comparison(int.__lt__)
+    __le__ = _make_comparison(int.__le__)
+    __gt__ = _make_comparison(int.__gt__)
+    __ge__ = _make_comparison(int.__ge__)
 
     def __array_ufunc__(self, ufunc: np.ufunc, method: str, *inputs: Any, **kwargs: Any) -> Any:
         """NumPy takes a subclass of `int` for `int64`, and so would round beside `uint64`."""

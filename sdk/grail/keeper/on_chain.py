@@ -228,10 +228,12 @@ class OnChain:
         def after_broadcast(job: Outgoing, tx: Tx) -> None:
             on_sent(f"{job.what} {tx.txid}")
 
-        def has_made(txid: Txid) -> bool:
-            return str(txid) in self.progress.state.pending
+        def may_have_made(job: Outgoing) -> bool:
+            # The progress file has only the transactions of the keeper's own wallets.
+            is_other_wallet = self._accounts.keys().isdisjoint(job.accounts)
+            return is_other_wallet or str(job.txid) in self.progress.state.pending
 
-        token = KEEPER_OBSERVER.set(OutboxObserver(before_store, after_broadcast, has_made))
+        token = KEEPER_OBSERVER.set(OutboxObserver(before_store, after_broadcast, may_have_made))
         try:
             with open_payments.detach_context():
                 yield

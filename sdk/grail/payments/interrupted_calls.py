@@ -152,8 +152,10 @@ def mark_acknowledged(session: SendContext, txids: Iterable[Txid]) -> None:
 
 def close_deposit(session: SendContext, txid: Txid) -> None:
     """End a deposit's call after its user has pegged it in or taken it back, and so knows of it."""
-    if KEEPER_OBSERVER.get() is None:  # a keeper's peg-in tells the user nothing
-        session.outbox.close(txid)
+    if KEEPER_OBSERVER.get() is not None:
+        return  # a keeper's peg-in tells the user nothing
+    for version in session.outbox.find_payment_versions([txid]):
+        session.outbox.close(version)
 
 
 def make_interrupted_call_error(session: SendContext, script: bytes, job: Outgoing) -> InvalidInput:

@@ -4,6 +4,7 @@ import threading
 import warnings
 from contextlib import contextmanager, suppress
 from dataclasses import replace
+from functools import partial
 from unittest import mock
 
 import anyio
@@ -256,6 +257,17 @@ def test_a_keeper_is_not_stopped_and_does_not_end_its_owners_rejection(net, bob,
     assert_stopped(net, lambda: bob.swap("ONE", "USD", 70_000), txid)
 
 
+def test_S18_a_keeper_repeats_its_call_from_another_wallet_only_once(net, bob):
+    txid = interrupt_paid(lambda: bob.pay(50_000, "dora"))  # as if the keeper was killed in it
+
+    receipts = []
+    keeper = net.wallet("alice").keep()
+    keeper.on_block(lambda: receipts.append(bob.pay(50_000, "dora")))
+    net.mine()
+    keeper.stop()
+    assert str(receipts[0].txid) == txid
+
+
 def test_an_order_of_the_batch_exchange_can_be_cancelled(net, bob):
     exchange = Exchange(asset_a="GOLD", asset_b="USD", fee=30)
     market = net.wallet("alice").deploy(exchange, a=10**7, b=10**7)
@@ -403,6 +415,21 @@ def test_S18_only_its_users_successful_peg_in_ends_a_deposits_call(net, bob):
 
     bob.peg_in(deposit)
     assert not bob.deposit(50_000).earlier
+
+
+def test_a_peg_in_ends_the_call_of_a_deposit_whose_fee_was_raised(net, bob):
+    txid = interrupt_paid(lambda: bob.deposit(50_000))
+    bob.raise_fee(txid, 20, by="replacement")
+    net.mine(7)
+    bob.peg_in(*bob.deposits())
+    assert not bob.deposit(60_000).earlier
+
+
+def test_earlier_returns_the_call_that_is_not_acknowledged(bob):
+    for amount in range(50_000, 50_003):  # the records are in the order of their random txids
+        bob.acknowledge(interrupt_paid(partial(bob.pay, amount, "dora")))
+    txid = interrupt_paid(lambda: bob.pay(60_000, "dora"))
+    assert str(bob.earlier("payment")[0].txid) == txid
 
 
 def test_the_txid_of_a_fee_bump_is_named_and_accepted(net, bob):

@@ -98,10 +98,7 @@ class CallProgress:
         if self.record.key is not None:
             repeat = "The same call with its key would send only the rest"
         elif self.record.token:
-            repeat = (
-                "The same call again sends only the rest while this one is listed as pending, and "
-                "starts from zero afterwards"
-            )
+            repeat = "The same call again may start from zero, and pay the whole amount"
         else:
             repeat = "The same call again starts from zero"
         return (

@@ -10,6 +10,7 @@ from sample_apps.ledger_bank import open_bank
 import grail
 from grail.client.orders.views import OrderCancellation
 from grail.client.together.step_order import NO_CREDIT_HINT, NO_ORDER_HINT
+from grail.display.frame_numbers import Integer
 from grail.errors import InsufficientFunds, InvalidInput, LimitMissed, Unsatisfied
 
 
@@ -43,7 +44,7 @@ def list_credits(net):
     return {str(state.owners[account]): units for account, units in state.credit.items()}
 
 
-@pytest.mark.parametrize("number_type", [int, np.int64])
+@pytest.mark.parametrize("number_type", [int, np.int64, Integer])
 def test_min_of_a_linked_amount_never_exceeds_its_cap(net, number_type):
     bank, t = net.app("BANK"), net.wallet("bob").together()
     bought = t.swap("ONE", "USD", 10**6).amount_out
