@@ -179,3 +179,62 @@ def test_a_loop_prepares_one_state_and_sees_each_change_of_maps_and_other_apps()
     assert app.toll() == 21
     with patch.object(MetricRunner, "_build_state", side_effect=AssertionError):
         assert app.toll() == 21
+
+
+class ListedLocker(Locker):
+    """Its map names tokens that a metric meets only when it reads the keys."""
+
+    apps_may_read = True
+    weights: grail.Map[Token, U64] = grail.Map(capacity=7)
+
+    @action
+    def tip(self, tx, sats: U64):
+        tx.pay_in(grail.SATS, sats)
+
+    @grail.metric
+    def listed_count(self) -> int:
+        return len(list(self.weights.items()))
+
+    @grail.metric
+    def listed_units(self) -> int:
+        return sum(self.holds(token) for token in self.weights)
+
+
+class LockerWatch(grail.PooledApp):
+    locker: ListedLocker
+
+    @grail.metric
+    def sats(self) -> int:
+        return self.locker.holds(grail.SATS)
+
+    @grail.metric
+    def listed_units(self) -> int:
+        return sum(self.locker.holds(token) for token in self.locker.weights)
+
+
+def open_listed_locker():
+    sim = grail.simulate(automine=False)
+    ann = sim.wallet("ann")
+    ann.issue(100, "GOLD")
+    locker = ann.deploy(ListedLocker())
+    ann.use(locker.tip(777))
+    sim.set(locker, weights={"GOLD": 2})
+    return ann, locker
+
+
+@pytest.mark.parametrize("has_read_keys", [False, True])
+def test_an_app_holds_none_of_a_token_that_only_its_map_names(has_read_keys):
+    _, locker = open_listed_locker()
+    if has_read_keys:
+        assert locker.listed_count() == 1
+    assert locker.listed_units() == 0
+
+
+def test_a_loop_reads_another_apps_holdings_after_other_reads_have_met_new_tokens():
+    ann, locker = open_listed_locker()
+    watch = ann.deploy(LockerWatch(locker=locker))
+    sats = watch.sats()
+    assert sats >= 777
+    assert watch.listed_units() == 0
+    assert watch.metrics()["sats"] == sats
+    assert (watch.sats(), watch.listed_units()) == (sats, 0)
