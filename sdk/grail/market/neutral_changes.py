@@ -11,7 +11,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
-from grail.market.holdings import Holder, Inventory
+from grail.market.declared_claims import ClaimCache
+from grail.market.holdings import Holder, HoldingsReading, Inventory
 from grail.market.valuation import Holdings, add_holdings
 from grail.simulation.engine.changes import BalanceChange, Effect
 from grail.simulation.engine.world import SATS_NUMBER
@@ -34,15 +35,16 @@ class Revaluation:
         self._state: tuple[Inventory, Inventory] | NeutralTotals = before, after
         self._fees = fees
 
-    def compute_difference(self) -> NeutralTotals:
+    def compute_difference(self, claim_cache: ClaimCache) -> NeutralTotals:
         """Return the difference. The first call values both inventories, and releases them."""
         if not isinstance(self._state, NeutralTotals):
-            self._state = self._subtract(*self._state)
+            first, second = self._state
+            before = first.read_holdings(claim_cache)
+            after = second.read_holdings(claim_cache)
+            self._state = self._subtract(before, after)
         return self._state
 
-    def _subtract(self, first: Inventory, second: Inventory) -> NeutralTotals:
-        before = first.reading
-        after = second.reading
+    def _subtract(self, before: HoldingsReading, after: HoldingsReading) -> NeutralTotals:
         differences = {}
         for holder in {**before.holdings, **after.holdings}:
             old = before.holdings.get(holder, {})
@@ -83,22 +85,22 @@ class NeutralChanges:
         parts = [*self._list_parts(), revaluation]
         if len(parts) > 2 * MAX_WAITING:
             # These are the first sum, the oldest revaluation, and the flows after it.
-            parts[:3] = [_sum_parts(parts[:3])]
+            parts[:3] = [_sum_parts(parts[:3], ClaimCache())]
         return NeutralChanges(parts)
 
-    def compute_totals(self) -> NeutralTotals:
+    def compute_totals(self, claim_cache: ClaimCache) -> NeutralTotals:
         """Return the sum of all changes. This runs the claims' metrics."""
-        return _sum_parts(self._list_parts())
+        return _sum_parts(self._list_parts(), claim_cache)
 
     def _list_parts(self) -> list[_Part]:
         return [*self._earlier, NeutralTotals(dict(self._flows), {})]
 
 
-def _sum_parts(parts: Iterable[_Part]) -> NeutralTotals:
+def _sum_parts(parts: Iterable[_Part], claim_cache: ClaimCache) -> NeutralTotals:
     units = dict[Holder, Holdings]()
     failed_claims = dict[tuple[Holder, bytes], str]()
     for part in parts:
-        totals = part.compute_difference() if isinstance(part, Revaluation) else part
+        totals = part.compute_difference(claim_cache) if isinstance(part, Revaluation) else part
         for holder, change in totals.units.items():
             units[holder] = add_holdings(units[holder], change) if holder in units else change
         failed_claims.update(totals.failed_claims)

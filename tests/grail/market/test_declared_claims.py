@@ -371,6 +371,26 @@ def test_a_cheat_between_two_runs_is_neutral_and_values_no_claim():
     assert raffle.read_gain(market) == 6
 
 
+def test_an_edit_of_a_claim_before_a_change_between_two_runs_is_neutral():
+    terms = {"factor": 1}
+
+    class Edited(Vault):
+        @grail.metric(claim=True)
+        def prize(self, bet: Vault.Bet, _owner: Owner) -> Dollars:
+            return bet.prize * terms["factor"]
+
+    raffle = Raffle()
+    ann = raffle.sim.wallet("ann")
+    ann.use(ann.deploy(Edited(usd="USD")).bet("10 USD"))
+    market = grail.Market(raffle.sim, [1, 1, 1], **ETH)
+    market.on_step(lambda _: raffle.sim.set(raffle.other, owed=5))
+    assert raffle.read_gain(market.run(1)) == 3
+
+    terms["factor"] = 2
+    raffle.sim.mint("USD", 1_000, "ann")
+    assert raffle.read_gain(market.run()) == 6
+
+
 def test_a_claim_is_valued_again_after_a_cheat_in_an_app_that_it_reads():
     class Rate(grail.PooledApp):
         apps_may_read = True
