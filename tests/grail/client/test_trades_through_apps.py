@@ -38,6 +38,7 @@ class Router(grail.PooledApp):
     first: grail.Exchange
     second: grail.Pool
     deposits: grail.Map[U64, Deposit] = grail.Map(capacity=3, removes=True)
+    members: grail.Set[Owner] = grail.Set(capacity=3, removes=True)
 
     class Box(grail.Guarded):
         owner: Owner
@@ -78,6 +79,29 @@ class Router(grail.PooledApp):
         """Its owner leaves, or anybody else liquidates it."""
         tx.pay_out(self.b, self._sell(tx, self.deposits[1].units))
         del self.deposits[1]
+
+    @action
+    def join(self, tx: Call):
+        tx.pay_in(self.a, LARGE)
+        self.members.add(tx.sender)
+
+    @action
+    def resign(self, tx: Call, member: Owner):
+        """A member leaves, or anybody else removes them."""
+        self.members.remove(member)
+        tx.pay_out(self.b, self._sell(tx, LARGE))
+
+    @action
+    def buy_shares(self, tx: Call, shares: U64, budget: U64):
+        tx.pay_in(self.a, budget)
+        tx.pay_out(self.b, self._sell(tx, budget) - shares)
+        tx.mint(shares)
+
+    @action
+    def repay(self, tx: Call, box: Box):
+        """Its owner, or a liquidator, gets the box for a debt."""
+        tx.pay_in(self.c, SMALL)
+        tx.close(box)
 
     @action
     def close_box(self, tx: Call, box: Box):
@@ -135,6 +159,10 @@ def read_slippage(hint):
     return int(re.search(r"slippage\W+(\d+)", hint)[1])
 
 
+def read_minimums(hint):
+    return ast.literal_eval(re.search(r"{.*}", hint)[0])
+
+
 def use_in_block(wallet, *calls, **limits):
     with wallet.together(**limits) as t:
         for call in calls:
@@ -176,11 +204,14 @@ def test_the_hops_of_one_call_have_one_bound(chain, router, alice):
     assert error.details["token_out"] == "C"
 
 
-@pytest.mark.parametrize("position", ["coin", "entry"])
+@pytest.mark.parametrize("position", ["coin", "entry", "member"])
 def test_an_exit_has_the_bound_but_a_liquidation_does_not(chain, router, alice, position):
     if position == "coin":
         [box] = alice.use(router.save(LARGE), slippage="60%").opened
         name, arguments = "close_box", [box]
+    elif position == "member":
+        alice.use(router.join())
+        name, arguments = "resign", [alice]
     else:
         alice.use(router.deposit(LARGE))
         name, arguments = "close_deposit", []
@@ -210,7 +241,7 @@ def test_a_step_through_an_app_has_the_bound(chain, router, alice, name, limits)
     error = reject(alice, use_in_block, alice, call(LARGE), **limits)
     ways_out = [{"slippage": read_slippage(error.hint)}]
     if name == "sell":
-        ways_out.append({"at_least": ast.literal_eval(re.search(r"{.*}", error.hint)[0])})
+        ways_out.append({"at_least": read_minimums(error.hint)})
     else:  # no limit can count what goes into a coin
         assert "at_least" not in error.hint
     for way_out in ways_out:
@@ -229,6 +260,32 @@ def test_a_maximum_payment_covers_a_purchase_through_an_app_but_no_sale(router, 
     reject(alice, use_in_block, alice, router.sell(LARGE), at_least=maximum)
     reject(alice, use_in_block, alice, router.buy(DEPTH // 2), at_least={"B": DEPTH // 2})
     assert use_in_block(alice, router.buy(DEPTH // 2), at_least=maximum).gets["B"] == DEPTH // 2
+
+
+def test_a_minimum_of_one_output_does_not_cover_a_steps_other_outputs(router, alice):
+    call = router.buy_shares(SMALL, budget=LARGE)
+    error = reject(alice, use_in_block, alice, call, at_least={"ROUTER": SMALL})
+    assert use_in_block(alice, call, at_least=read_minimums(error.hint)).gets["A"] == -LARGE
+
+
+@pytest.mark.parametrize("is_simulated", [True, False])
+def test_selling_ones_own_collateral_is_no_arbitrage_but_a_liquidation_is(
+    chain, router, is_simulated
+):
+    net = grail.simulate() if is_simulated else chain
+    app = open_router(net) if is_simulated else router
+    alice = net.wallet("alice")
+    [box] = alice.use(app.save(LARGE), slippage="60%").opened
+
+    def repay_from_collateral(wallet, minimums):
+        with wallet.together(at_least=minimums) as t:
+            t.swap("BC", "B", t.use(app.repay(box)).gets["B"])
+        return t.receipt.gets["C"]
+
+    with net.undo():
+        profit = repay_from_collateral(net.wallet("bob"), {"C": 0})
+    error = reject(alice, repay_from_collateral, alice, {"C": 0})
+    assert repay_from_collateral(alice, read_minimums(error.hint)) == profit
 
 
 def test_the_shell_has_both_ways_out(chain, monkeypatch):

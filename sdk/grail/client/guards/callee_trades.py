@@ -64,9 +64,8 @@ def is_exempt_from_bound(quote: Quoted, callee_count: int) -> bool:
 
     gets = {token: units for (holder, token), units in quote.own.items() if not holder}
     pays_tokens = bool(list_paid_tokens(gets, 1 + callee_count))
-    # An exit pays with a coin or with a balance in a map, and a borrower with a debt.
-    changes_own_entry = any(write.names_sender and write.change for write in quote.written.values())
-    return not (pays_tokens or changes_own_entry or quote.has_own_coins)
+    # An exit pays with a coin or with an entry in a map, and a borrower with a debt.
+    return not (pays_tokens or quote.uses_own_position)
 
 
 def measure_callee_loss(trades: Sequence[CalleeTrade], tokens: Denominations) -> TradeLoss | None:

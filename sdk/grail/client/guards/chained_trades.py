@@ -1,9 +1,10 @@
 """The bound on price impact for the steps of one transaction.
 
 Steps that pay each other's output have one bound together. A minimum replaces the bound of the
-sales whose output leads to it, and a maximum that of the purchases that it pays for. A cycle that
-gains needs neither. `price_limits` says which limits count. Tokens connect the steps, and not their
-order or their linked amounts: a step may spend what a later one gives.
+sales whose output leads to it, and a maximum that of the purchases that it pays for. A step with
+several outputs, such as a fund's, needs a minimum for each. A cycle that gains needs no limit,
+unless it draws on a position of the sender. `price_limits` says which limits count. Tokens connect
+the steps, and not their order or their linked amounts: a step may spend what a later one gives.
 
 Each loss is measured from the prices before the block, and equal trades in the same pools count as
 one. So splitting a trade into steps neither evades the bound nor tightens it.
@@ -18,6 +19,7 @@ from fractions import Fraction
 from typing import NamedTuple
 
 from grail.apps.pool.price_impact import TradeLoss, format_loss, is_loss_too_high
+from grail.client.exchanges.market import MAX_CARRIER_SATS
 from grail.client.guards.price_limits import PriceLimits
 from grail.client.together.receipts import sum_by_token
 from grail.display import format_amount
@@ -49,10 +51,15 @@ class BlockTrade:
 
 @dataclass(frozen=True, eq=False)
 class _TradeNode:
-    """A trade or any other step, with what it gives the sender by token."""
+    """A trade or any other step, with what it gives the sender by token.
+
+    `products` are the outputs that its price decides. See `_list_products`.
+    """
 
     trade: BlockTrade
     gets: Mapping[str, int]
+    products: Collection[str]
+    uses_own_position: bool
 
     @property
     def inputs(self) -> set[str]:
@@ -103,9 +110,10 @@ def find_chained_loss(
     trades: Sequence[BlockTrade],
     at_least: Mapping[str, int],
     slippage: int,
+    position_steps: Collection[int],
 ) -> ChainedLoss | None:
     """Return the highest loss that no limit covers, if it is above the bound and `slippage`."""
-    highest = find_highest_loss(step_gets, trades, at_least)
+    highest = find_highest_loss(step_gets, trades, at_least, position_steps)
     is_too_high = highest is not None and is_loss_too_high(highest.loss.basis_points, slippage)
     return highest if is_too_high else None
 
@@ -114,11 +122,15 @@ def find_highest_loss(
     step_gets: Sequence[Mapping[str, int]],
     trades: Sequence[BlockTrade],
     at_least: Mapping[str, int],
+    position_steps: Collection[int] = (),
 ) -> ChainedLoss | None:
-    """Return the highest loss that no limit covers, however small."""
+    """Return the highest loss that no limit covers, however small.
+
+    `position_steps` are the steps that use a position of the sender.
+    """
     if not any(trade.loss for trade in trades):
         return None
-    nodes = _build_nodes(step_gets, trades)
+    nodes = _build_nodes(step_gets, trades, position_steps)
     paid, given = Counter[str](), Counter[str]()
     for node in nodes:
         given.update({token: node.gets[token] for token in node.outputs})
@@ -126,7 +138,7 @@ def find_highest_loss(
     # A limit on a small part of an output says little about the rest.
     passed_on = {token for token, units in given.items() if paid[token] >= units // 2}
     followers = {node: _list_followers(node, nodes, passed_on) for node in nodes}
-    limits = PriceLimits.from_steps(step_gets, at_least)
+    limits = PriceLimits.from_steps(step_gets, at_least, uses_own_position=bool(position_steps))
 
     def list_wallet_payments(node: _TradeNode) -> set[str]:
         """Return the wallet's tokens that pay for the purchases that lead to a node."""
@@ -136,13 +148,23 @@ def find_highest_loss(
     def list_results(node: _TradeNode) -> set[str]:
         return {token for later in followers[node] for token in later.outputs}
 
+    def leads_to_minimum(token: str, minimums: set[str]) -> bool:
+        takers = (node for node in nodes if token in node.inputs & passed_on)
+        later_nodes = (later for taker in takers for later in followers[taker])
+        return token in minimums or any(
+            later.trade.has_minimum or later.outputs & minimums for later in later_nodes
+        )
+
+    def has_limited_products(node: _TradeNode, minimums: set[str]) -> bool:
+        are_limited = [leads_to_minimum(token, minimums) for token in node.products]
+        return node.trade.has_minimum or (bool(are_limited) and all(are_limited))
+
     def is_covered(node: _TradeNode) -> bool:
-        if any(later.trade.has_minimum for later in followers[node]):
-            return True
         if node.trade.is_purchase and (payments := list_wallet_payments(node)):
-            is_limited = payments <= limits.maximums
+            # Only a later swap's own `min_out` counts as a minimum here.
+            is_limited = payments <= limits.maximums or has_limited_products(node, set())
         else:
-            is_limited = not limits.minimums.isdisjoint(list_results(node))
+            is_limited = has_limited_products(node, limits.minimums)
         return is_limited or _is_in_gaining_cycle(node, nodes, given)
 
     uncovered = [node for node in nodes if not is_covered(node)]
@@ -161,14 +183,29 @@ def find_highest_loss(
 
 
 def _build_nodes(
-    step_gets: Sequence[Mapping[str, int]], trades: Sequence[BlockTrade]
+    step_gets: Sequence[Mapping[str, int]],
+    trades: Sequence[BlockTrade],
+    position_steps: Collection[int],
 ) -> list[_TradeNode]:
     traded = {step for trade in trades for step in trade.steps}
     others = (BlockTrade(range(i, i + 1)) for i in range(len(step_gets)) if i not in traded)
     return [
-        _TradeNode(trade, sum_by_token(step_gets[step] for step in trade.steps))
+        _TradeNode(
+            trade,
+            gets=sum_by_token(step_gets[step] for step in trade.steps),
+            products=_list_products(step_gets[trade.steps[-1]]),
+            uses_own_position=any(step in position_steps for step in trade.steps),
+        )
         for trade in sorted((*trades, *others), key=lambda trade: trade.steps.start)
     ]
+
+
+def _list_products(gets: Mapping[str, int]) -> set[str]:
+    """Return the outputs of a trade's last step, without the sats that only carried a coin."""
+    outputs = {token for token, units in gets.items() if units > 0}
+    if len(outputs) > 1 and gets.get("sats", 0) <= MAX_CARRIER_SATS:
+        outputs.discard("sats")
+    return outputs
 
 
 def _list_followers(
@@ -191,6 +228,8 @@ def _is_in_gaining_cycle(
     """Whether the nodes that lead back to `start` cost nothing in sum but their outputs' sats."""
     followers = _list_followers(start, nodes, tokens)
     cycle = [node for node in followers if start in _list_followers(node, nodes, tokens)]
+    if any(node.uses_own_position for node in cycle):
+        return False
     gets = sum_by_token(node.gets for node in cycle)
     return len(cycle) > 1 and all(units >= 0 for name, units in gets.items() if name != "sats")
 

@@ -8,7 +8,8 @@ limit counts only if it is within a factor of two of the block's result:
     {"B": 45} to {"B": 90}        is a minimum for a sale
     {"A": -100} to {"A": -200}    is a maximum for a purchase, which fixes its output instead
 
-A block that costs nothing, such as an arbitrage, cannot lose. There, any minimum counts.
+A block that costs nothing, such as an arbitrage, cannot lose. There, any minimum counts. A block
+that uses a position of its sender is not free: it may sell a loan's collateral, and repay the debt.
 """
 
 from __future__ import annotations
@@ -48,13 +49,18 @@ class PriceLimits(NamedTuple):
 
     @classmethod
     def from_steps(
-        cls, step_gets: Sequence[Mapping[str, int]], at_least: Mapping[str, int]
+        cls,
+        step_gets: Sequence[Mapping[str, int]],
+        at_least: Mapping[str, int],
+        *,
+        uses_own_position: bool,
     ) -> Self:
         """Compare the user's limits with what the steps give in sum."""
         gets = sum_by_token(step_gets)
         paid_tokens = list_paid_tokens(gets, len(step_gets))
         # A step that takes no token draws on something else: a position, a deposit or a loan.
-        costs_nothing = not paid_tokens and all(map(list_paid_tokens, step_gets))
+        draws_on_more = uses_own_position or not all(map(list_paid_tokens, step_gets))
+        costs_nothing = not paid_tokens and not draws_on_more
 
         minimums = set[str]()
         maximums = set[str]()

@@ -155,6 +155,7 @@ class TotalLimits:
     - `outputs`: the limits of the swaps among the steps.
     - `without_unit`: the tokens whose minimum in `at_least` the user gave as a bare number.
     - `trades`: the losses and the limits of the trades among the steps, when they were added.
+    - `position_steps`: the steps that use a position of the sender.
     """
 
     fee: FeeLimit
@@ -168,6 +169,7 @@ class TotalLimits:
     outputs: tuple[MinimumOutput, ...] = ()
     without_unit: frozenset[str] = frozenset()
     trades: tuple[BlockTrade, ...] = ()
+    position_steps: tuple[int, ...] = ()
 
     def may_cover_trade(self, *, is_purchase: bool) -> bool:
         """Whether `at_least` may replace a trade's bound. Only the last step shows if it does."""
@@ -177,6 +179,10 @@ class TotalLimits:
     def add_trade(self, trade: BlockTrade) -> Self:
         """Return limits that check this trade with all other steps."""
         return replace(self, trades=(*self.trades, trade))
+
+    def add_position_step(self, step: int) -> Self:
+        """Return limits that count this step as a cost, since it uses a position of the sender."""
+        return replace(self, position_steps=(*self.position_steps, step))
 
     def check_call(
         self,
@@ -241,7 +247,8 @@ class TotalLimits:
     def _find_chained_loss(self, gains: Sequence[Gain], *, can_reject: bool) -> ChainedLoss | None:
         trades = [trade for trade in self.trades if trade.can_reject or not can_reject]
         step_gets = [gets for gets, _ in gains]
-        return find_chained_loss(step_gets, trades, self.at_least, self.slippage or 0)
+        slippage = self.slippage or 0
+        return find_chained_loss(step_gets, trades, self.at_least, slippage, self.position_steps)
 
     def warn_of_trades(self, gains: Sequence[Gain]) -> None:
         """Warn of a high loss that `check_minimums` does not reject."""

@@ -92,7 +92,8 @@ class Written:
     action opens, if any. `counters` has the app's numbers that the action raises by one.
     `is_update_assumed` says that only the entry's existence is known, as in a simulation.
     `equal_fields` has the app's fields with this number, as after `entry_price = self.price`.
-    `names_sender` says that the entry's key, its old value or its new value names the sender.
+    `changes_own_entry` says that the leaf changes, and that the entry's key, its old value or its
+    new value names the sender.
     """
 
     value: Any
@@ -105,7 +106,7 @@ class Written:
     counters: Mapping[str, int] = field(default_factory=dict, compare=False)
     is_update_assumed: bool = field(default=False, compare=False)
     equal_fields: frozenset[str] = field(default=frozenset(), compare=False)
-    names_sender: bool = field(default=False, compare=False)
+    changes_own_entry: bool = field(default=False, compare=False)
 
     def is_renumbered(self, current: Written, old_number: object, new_number: object) -> bool:
         """Whether two numbers end with the serials of two writes, and are otherwise the same."""
@@ -236,6 +237,11 @@ class Quoted:
             has_decimals=self.has_decimals or part.has_decimals,
             has_own_coins=self.has_own_coins or part.has_own_coins,
         )
+
+    @property
+    def uses_own_position(self) -> bool:
+        """Whether the call uses a coin of the sender, or changes the sender's entry in a map."""
+        return self.has_own_coins or any(write.changes_own_entry for write in self.written.values())
 
     def is_partly_filled(self, now: Quoted) -> bool:
         """Whether the sender only closes their own coins, and others have drawn on them since.
@@ -697,6 +703,7 @@ def iter_written_leaves(
     is_own = sender in collect_numbers(key_leaves, OWNER)
     old_leaves = list(iter_row_leaves(shape.values, old_row or shape.zeros))
     old_values = {leaf.path: decode_leaf(leaf, names) for leaf in old_leaves}
+    old_numbers = {leaf.path: leaf.number for leaf in old_leaves}
     new_leaves = list(iter_row_leaves(shape.values, new_row or shape.zeros))
     names_sender = is_own or sender in collect_numbers([*old_leaves, *new_leaves], OWNER)
     # With the flags last, a message about the first difference names the value itself.
@@ -714,7 +721,7 @@ def iter_written_leaves(
             place=(app, shape.name, leaf.path),
             key=[key_leaf.number for key_leaf in key_leaves],
             is_update_assumed=updated_paths is None,
-            names_sender=names_sender,
+            changes_own_entry=names_sender and leaf.number != old_numbers[leaf.path],
         )
         suffix = f".{leaf.path}"
         if len(shape.values) == 1 and leaf.path == shape.values[0].name:

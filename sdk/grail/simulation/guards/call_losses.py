@@ -24,6 +24,7 @@ from grail.contract.app_class.call import DEPLOY
 from grail.contract.compiled.description_checks.liquidity import list_required_parameters
 from grail.contract.datatypes.abi.scalars import Integer
 from grail.contract.execution.plain.coins import Coin
+from grail.contract.execution.plain.maps import get_map_writes
 from grail.errors import InvalidInput
 from grail.simulation.engine.arguments import WrittenArguments
 from grail.simulation.engine.plans import Plan, QuotePlan
@@ -74,6 +75,16 @@ def _is_exempt(plan: Plan) -> bool:
     if not is_exempt_from_bound(Quoted(plan.height, gets, {}, {}), len(plan.called)):
         return False
     return is_exempt_from_bound(quote_plan(plan), len(plan.called))
+
+
+def uses_own_position(plan: Plan) -> bool:
+    """Whether a call uses a coin of its sender, or changes the sender's entry in a map."""
+    # Most swaps use no coin and write to no map, and a quote takes as long as the call.
+    uses_coins_or_maps = any(
+        call.taken or call.coins or any(map(get_map_writes, call.tx.maps))
+        for call in (plan, *plan.called)
+    )
+    return uses_coins_or_maps and quote_plan(plan).uses_own_position
 
 
 def list_exchange_calls(plan: Plan) -> list[Plan]:
