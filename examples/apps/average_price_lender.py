@@ -6,6 +6,10 @@ opposite holds. So the lender lends at the harmonic mean, and liquidates at the 
 false block can delay a loan or a liquidation, but it cannot cause one. To shorten such a delay, the
 liquidation price rises by at most a quarter in a day.
 
+No average is safe in a small pair. A thief can repeat the false block all day, and pays only the
+pair's fees: about 15 % of its dollars, to lower the price by a third and liquidate each full loan.
+So lend less than a tenth of the pair's dollars, and withdraw when its providers leave.
+
 The two sums are those of Uniswap's ExampleOracleSimple. An average of over two days may hide a
 crash, so after such a gap the lender waits for a new day's average. For interest, see
 lending_market.py.

@@ -3,6 +3,10 @@
 Investors join while the fund holds only dollars, and leave with their part of all that it holds.
 So no share is ever valued at a price that somebody could move. The investors trust the manager: his
 limits decide how bad a trade the fund accepts.
+
+The limit of `invest` protects only a fund whose gold and dollars are worth about the same. If one
+is in excess, a thief can move the pair's price until the excess goes in too, for no fewer shares.
+So `buy` gold for half of the dollars first.
 """
 
 from typing import Annotated
