@@ -17,6 +17,7 @@ from grail.errors import Refused
 pytestmark = pytest.mark.devnet
 
 DEPTH = 10**9
+THIN = 10**5
 SMALL = 10**6
 MEDIUM = 7 * 10**7
 """It loses between 6 and 7 % at each pool."""
@@ -342,3 +343,37 @@ def test_a_simulation_does_not_warn_a_liquidator_or_a_keeper():
         keeper.on_block(lambda: router.state.deposits and alice.use(router.close_deposit()))
         keeper.step()
     assert not router.state.deposits
+
+
+class Ledge(grail.PooledApp):
+    """Pays one for one for the first `THIN` units of a trade, and half of that behind them."""
+
+    a: Token
+    b: Token
+    sales: grail.Map[U64, U64] = grail.Map(capacity=3)
+    trades = grail.Trades("a", "b", "sell_a", "sell_b")
+
+    def start(self, tx: Call, depth: U64):
+        tx.pay_in(self.a, depth)
+        tx.pay_in(self.b, depth)
+
+    def _sell(self, tx, sold, bought, amount):
+        self.sales[0] += 1
+        tx.pay_in(sold, amount)
+        tx.pay_out(bought, (amount + min(amount, THIN)) // 2)
+
+    @action
+    def sell_a(self, tx: Call, amount: U64):
+        self._sell(tx, self.a, self.b, amount)
+
+    @action
+    def sell_b(self, tx: Call, amount: U64):
+        self._sell(tx, self.b, self.a, amount)
+
+
+def test_a_gap_behind_thin_liquidity_does_not_hide_the_loss(alice):
+    ledge = alice.deploy(Ledge(a="A", b="B"), depth=DEPTH)
+    assert alice.use(ledge.sell_a(THIN)).gets["B"] == THIN
+
+    error = reject(alice, alice.use, ledge.sell_a(DEPTH))
+    assert alice.use(ledge.sell_a(DEPTH), slippage=read_slippage(error.hint))

@@ -121,6 +121,7 @@ def find_trade_parameter(app: Description, action: str) -> str:
 
 
 def measure_declared_trade_loss(
+    exchange: Description,
     arguments: Mapping[str, int],
     parameter: str,
     flows: Mapping[str, int],
@@ -149,13 +150,34 @@ def measure_declared_trade_loss(
                     break
         return max(estimates, default=None)
 
+    pair = tokens.get_pair(token_in, token_out)
+
+    def measure_against_tiny_trade(plan: QuoteFunction) -> TradeLoss | None:
+        # This size gives about twice `MIN_TRIAL_UNITS` of the dearer token.
+        size = -flow_in * 2 * MIN_TRIAL_UNITS // min(-flow_in, amount_out)
+        if size >= -flow_in // 100:
+            return None
+        try:
+            tiny = plan({**arguments, parameter: size})
+        except GrailError:
+            return None
+        tiny_trade = -tiny.get(token_in, 0), tiny.get(token_out, 0)
+        return _compare_with_small_trade(-flow_in, amount_out, tiny_trade, pair)
+
+    # Positions in coins or maps may be ranges. If little lies at the price, even a hundredth of the
+    # trade crosses the gap behind it, and shows no loss.
+    may_have_gaps = len(exchange.coins) > 1 or bool(exchange.maps)
+
     loss = None
     for plan in planners:
         loss = None
         if (fair := measure_fair_output(plan)) is None:
             continue
-        pair = tokens.get_pair(token_in, token_out)
         loss = TradeLoss(-flow_in, amount_out, fair, pair, SMALL_TRADE_PRICE)
+        if may_have_gaps and not is_loss_too_high(loss.basis_points):
+            gap_loss = measure_against_tiny_trade(plan)
+            if gap_loss is not None and is_loss_too_high(gap_loss.basis_points):
+                loss = gap_loss
         if not is_loss_too_high(loss.basis_points):
             break
     return loss

@@ -48,7 +48,7 @@ class CalleeTrade(NamedTuple):
         """Return what the call loses to its price impact; None unless it is a trade."""
         if parameter := find_trade_parameter(self.description, self.action):
             return measure_declared_trade_loss(
-                self.arguments, parameter, self.flows, tokens, *self.planners
+                self.description, self.arguments, parameter, self.flows, tokens, *self.planners
             )
         return measure_trade_loss(self.arguments, self.flows, tokens, *self.planners)
 
