@@ -34,8 +34,6 @@ from grail.payments.status import DROPPED, TxStatus
 from grail.runtime.web_wording import add_web_wording
 from grail.types import Txid
 
-ERROR_CODE = "interrupted_call"
-
 _ACKNOWLEDGE_HINT = add_web_wording(
     "If you want this call too, run wallet.acknowledge('{txid}'), or `grail acknowledge "
     "{arguments}`, and make this call again; or give it a key: once=KEY or --once KEY",
@@ -185,4 +183,4 @@ def make_interrupted_call_error(session: SendContext, script: bytes, job: Outgoi
         f"not sent: an interrupted call {outcome}, and this call may be its repeat. "
         f"The interrupted call is {txid}: {summary}",
         hint=". ".join(["nothing was paid now", *advice, _RESTART_HINT]),
-    ).with_code(ERROR_CODE, txid=txid)
+    ).with_code("interrupted_call", txid=txid)

@@ -396,6 +396,7 @@ def test_max_never_cancels_another_payment(net, bob):
     with pytest.raises(InsufficientFunds):
         bob.pay("max", "alice")
     give(net, "sats", bob, 30_000)
+    bob.acknowledge(*net.session.outbox.pending)
     with pytest.warns(MaxWarning, match=f"{sats:,} sats"):
         bob.pay("max", "alice")
     assert len(bob.retry()) == 1
