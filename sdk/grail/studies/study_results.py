@@ -11,7 +11,7 @@ from typing import Any
 from grail.calls.user_warnings import warn
 from grail.comparison import estimates, plots
 from grail.comparison.estimates import Estimate
-from grail.comparison.market import validate_number_option
+from grail.comparison.options import validate_number_option
 from grail.display import Cell, Html, Table, import_pandas
 from grail.errors import InvalidInput, Unavailable
 from grail.simulation.network import Simulation
