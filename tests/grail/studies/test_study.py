@@ -17,6 +17,7 @@ import pytest
 from scenarios.trading_town import Town
 
 import grail
+from grail.calls.user_warnings import ModelWarning, warn
 from grail.errors import InvalidInput
 
 WALK = grail.random_walk(5, volatility=0.1)
@@ -56,6 +57,40 @@ def test_a_study_and_a_comparison_have_the_same_paths():
     compared = grail.compare([pool], WALK, runs=3, seed=4, traders=None).to_frame()
     studied = grail.study(fall, WALK, runs=3, seed=4).to_frame()
     assert [*(1 - compared.market / 950)] == pytest.approx([*studied.loss])
+
+
+def test_a_study_draws_the_paths_of_all_tokens_anew():
+    def play(_sim, prices, _rng):
+        return {"A": prices["A"].pop(), "B": prices["B"].pop(), "steps": len(prices["B"])}
+
+    walks = grail.random_walk(5, volatility={"A": 0.1, "B": 0.1}, correlation=0.5)
+    study = grail.study(play, walks, runs=4)
+    assert [*study.to_frame()[["A", "B"]].nunique()] == [4, 4]
+    study.reopen(None, 1, step=2)
+    with pytest.raises(InvalidInput, match="1 to 5"):
+        study.reopen(None, 1, step=6)
+
+    frame = grail.study(play, {"A": WALK, "B": [1.0] * 6}, runs=4).to_frame()
+    assert (frame.A.nunique(), {*frame.B}, {*frame.steps}) == (4, {1}, {5})
+
+
+def test_a_comparison_rejects_several_paths(town):
+    with pytest.raises(InvalidInput, match="one pair"):
+        grail.compare([town.pool], {"zkBTC": WALK, "ETH": WALK})
+
+
+def test_the_table_counts_every_model_warning():
+    def play(_sim, _prices, rng, limit):
+        for agent in "abcde" * (limit == 0.8):
+            warn(UserWarning(f"noise of {agent}"))
+            warn(ModelWarning(f"{agent} has no funds"))
+        return {"draw": rng.random()}
+
+    with pytest.warns(UserWarning, match="3 of 6 runs"):
+        study = grail.study(play, WALK, vary=LIMITS, runs=3)
+    table = str(pickle.loads(pickle.dumps(study)))
+    for agent in "abcde":
+        assert f"3 of 6 runs (3 with limit=0.8): {agent} has no funds" in table
 
 
 def test_the_estimates_are_those_of_the_rows():
