@@ -1,7 +1,8 @@
-"""The lines that tell a study's reader what its figures do not show, such as the runs' warnings."""
+"""Tells a study's reader what its figures do not show: the runs' warnings, and equal settings."""
 
 from __future__ import annotations
 
+import math
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 
@@ -30,15 +31,39 @@ def count_model_warnings(
     for text, by_label in counts.items():
         share = f"in {by_label.total():,} of {run_count:,} runs"
         if len(settings) > 1 and by_label.total() < run_count:
-            commonest = by_label.most_common(MAX_NAMED_SETTINGS)
-            parts = [f"{count:,} with {label}" for label, count in commonest]
-            share += f" ({_join_parts(parts, len(by_label))})"
+            parts = [f"{count:,} with {label}" for label, count in by_label.most_common()]
+            share += f" ({_join_first(parts)})"
         yield f"{share}: {text}"
 
 
-def _join_parts(parts: Sequence[str], total: int) -> str:
-    """Join the first of `total` parts. A label may contain commas."""
-    return "; ".join(parts) + ("; ..." if total > len(parts) else "")
+def _join_first(parts: Sequence[str]) -> str:
+    """Join by semicolons, since a setting's label may contain commas."""
+    omission = "; ..." if len(parts) > MAX_NAMED_SETTINGS else ""
+    return "; ".join(parts[:MAX_NAMED_SETTINGS]) + omission
+
+
+def describe_equal_settings(
+    settings: Sequence[Setting], outcomes: Sequence[Sequence[Outcome]]
+) -> Iterator[str]:
+    """Yield a line if some settings have exactly the same measures in every run."""
+    labels_by_results = defaultdict[tuple[object, ...], list[str]](list)
+    for setting, runs in zip(settings, outcomes, strict=True):
+        if any(run.measures for run in runs):
+            labels_by_results[tuple(map(_freeze_measures, runs))].append(format_setting(setting))
+
+    groups = [labels for labels in labels_by_results.values() if len(labels) > 1]
+    for labels in groups[:MAX_NAMED_SETTINGS]:
+        yield f"the same results in every run: {_join_first(labels)}"
+    if groups:
+        yield (
+            "if those should differ, check that the function applies the setting: "
+            "a deployed app keeps its constants"
+        )
+
+
+def _freeze_measures(run: Outcome) -> tuple[tuple[str, float], ...]:
+    """NaN is omitted, since it equals nothing."""
+    return tuple((name, value) for name, value in run.measures.items() if not math.isnan(value))
 
 
 def count_other_warnings(outcomes: Sequence[Outcome]) -> Iterator[str]:

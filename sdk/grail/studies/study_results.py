@@ -6,6 +6,7 @@ import math
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
+from itertools import product
 from typing import Any
 
 from grail.calls.user_warnings import warn
@@ -23,6 +24,9 @@ from grail.user_input.short_repr import format_input
 
 TAIL = 0.95
 """A table shows this quantile of each number."""
+
+MIN_TAIL_RUNS = 72
+"""With fewer runs, the interval of that quantile has no upper end."""
 
 MIN_DIGITS = 3
 MAX_DIGITS = 10
@@ -54,7 +58,11 @@ class Study(Table):
         return {"_settings": self._settings, "_outcomes": self._outcomes, "_notes": self._notes}
 
     def mean(self, setting: object, measure: str) -> Estimate:
-        """The mean of a number, or the share of the runs in which a bool is true."""
+        """The mean of a number, or the share of the runs in which a bool is true.
+
+        The interval of a number is too narrow if rare, large values decide the mean and the runs
+        have met few of them. So also measure a rare loss as a bool.
+        """
         return self._estimate_mean(find_setting(self._settings, setting), measure)
 
     def difference(self, setting: object, other: object, measure: str) -> Estimate:
@@ -197,15 +205,31 @@ class Study(Table):
 
     def _title(self) -> str:
         runs = len(self._outcomes[0])
-        lines = [f"{runs:,} run{'s' * (runs != 1)} of each setting, with 95 % confidence intervals"]
+        count = f"{runs:,} run{'s' * (runs != 1)}"
+        lines = [f"{count} of each setting, with 95 % confidence intervals in brackets"]
         if len(self._settings) > 1:
-            lines.append("change: from the first setting, run by run")
-        if any("?" in str(cell) for row in self._rows() for cell in row[2:]):
-            lines.append(
-                f"?: a mean needs {estimates.MIN_EVENTS} runs that differ from its commonest "
-                "value, and the last column 72 runs"
+            lines.append("change: the difference from the first setting, on the same prices")
+        gaps = describe_gaps(self._settings, self._outcomes)
+        return "\n".join([*lines, *self._explain_unknown_ends(), *self._notes, *gaps])
+
+    def _explain_unknown_ends(self) -> Iterator[str]:
+        """Yield a line for each kind of `?` that the table has."""
+        numbers = [measure for measure in self._measures if measure not in self._shares]
+        means = []
+        tails = []
+        for measure, index in product(numbers, range(len(self._settings))):
+            means.append(self._estimate_mean(index, measure))
+            if index:
+                means.append(self._estimate_difference(index, 0, measure))
+            tails.append(estimates.estimate_quantile(self._collect_values(index, measure), TAIL))
+
+        if not all(math.isfinite(mean.high) for mean in means):
+            yield (
+                f"(? to ?): no interval, since fewer than {estimates.MIN_EVENTS} runs stand out, "
+                "as by a loss, or a run has no value"
             )
-        return "\n".join([*lines, *self._notes, *describe_gaps(self._settings, self._outcomes)])
+        if not all(math.isfinite(tail.high) for tail in tails):
+            yield f"? in the last column: it needs at least {MIN_TAIL_RUNS} runs, all with a value"
 
     def _head(self) -> Sequence[str]:
         change = ["change"] * (len(self._settings) > 1)

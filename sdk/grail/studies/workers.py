@@ -8,8 +8,8 @@ import secrets
 import sys
 import threading
 import warnings
-from collections.abc import Callable, Generator, Iterable
-from contextlib import ExitStack, suppress
+from collections.abc import Callable, Generator, Iterable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
 from pathlib import Path
@@ -28,6 +28,9 @@ from grail.errors import InvalidInput
 from grail.runtime.code_origin import Origin, find_origin, is_gallery_module
 
 MAX_LOADED_FUNCTIONS = 8
+
+_REGISTRY_LOCK = threading.RLock()
+"""All threads share cloudpickle's registry of the modules that it pickles by value."""
 
 
 def run_in_parallel[T](
@@ -48,7 +51,13 @@ def run_in_parallel[T](
     if isinstance(backend, joblib.parallel.LokyBackend):
         # A kept worker has the old code of each module that it has imported by itself, as for an
         # `import` inside a function. joblib replaces its workers when `initargs` change.
-        options |= {"initializer": id, "initargs": (_read_modification_times(),)}
+        configured = backend.backend_kwargs
+        options["initializer"] = _initialize_worker
+        options["initargs"] = (
+            _read_modification_times(),
+            configured.get("initializer"),
+            configured.get("initargs", ()),
+        )
     portable_play = _PortableFunction(play)
     has_noted = False
     with joblib.Parallel(**options) as parallel, ExitStack() as stack:
@@ -65,6 +74,14 @@ def run_in_parallel[T](
                 )
                 has_noted = True
             yield play(*result.task)
+
+
+def _initialize_worker(
+    _modification_times: object, initializer: Callable[..., object] | None, arguments: Iterable[Any]
+) -> None:
+    """Call the initializer of the user's `parallel_config`, whose place this function takes."""
+    if initializer is not None:
+        initializer(*arguments)
 
 
 def _close_quietly(results: Generator[object]) -> None:
@@ -109,19 +126,25 @@ class _CurrentCodePickler(cloudpickle.Pickler):  # type: ignore[misc]
         return reduced
 
 
-def _pickle_with_user_code(value: object) -> bytes:
-    """Pickle the user's functions, classes and constants as they are in this process.
+@contextmanager
+def pickle_user_code_by_value() -> Iterator[None]:
+    """Let cloudpickle take the user's functions, classes and constants as they are in this process.
 
     A worker that imported them would miss a reload or an assignment, and would see a file's edit
     that this process has not loaded.
     """
-    registered = cloudpickle.list_registry_pickle_by_value()
-    with ExitStack() as stack:
+    with _REGISTRY_LOCK, ExitStack() as stack:
+        registered = cloudpickle.list_registry_pickle_by_value()
         for module in _find_user_modules():
             if module.__name__ not in registered:
                 cloudpickle.register_pickle_by_value(module)
                 stack.callback(cloudpickle.unregister_pickle_by_value, module)
-        buffer = io.BytesIO()
+        yield
+
+
+def _pickle_with_user_code(value: object) -> bytes:
+    buffer = io.BytesIO()
+    with pickle_user_code_by_value():
         _CurrentCodePickler(buffer).dump(value)
     return buffer.getvalue()
 

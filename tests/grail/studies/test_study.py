@@ -1,5 +1,6 @@
 """`grail.study` pairs its settings, hides no run, and gives one result on any workers."""
 
+import itertools
 import math
 import os
 import pickle
@@ -281,6 +282,36 @@ def test_a_setting_is_named_by_its_value_or_by_enough_of_a_dict():
             study.mean(setting, measure)
 
 
+def test_an_array_and_a_float_with_a_rounding_error_name_their_settings():
+    def play(*_, weights, cap):
+        return {"sum": weights[0] + cap}
+
+    grid = np.array([[0.5, 0.5], [0.8, 0.2]])
+    caps = np.arange(0.1, 0.35, 0.1)
+    study = grail.study(play, WALK, vary={"weights": grid, "cap": caps}, runs=2)
+    assert "weights=[0.8, 0.2], cap=0.3 " in str(study)
+    for setting in (grid[1], 0.3), {"weights": grid[1], "cap": caps[2]}, ([0.8, 0.2], 0.3):
+        assert study.mean(setting, "sum").mean == pytest.approx(1.1)
+    with pytest.raises(InvalidInput, match="0 settings"):
+        study.mean((grid[1], 0.30001), "sum")
+
+
+def test_the_table_names_settings_that_change_nothing():
+    def play(_sim, prices, _rng, cap):
+        return {"price": min(prices[-1], cap)}
+
+    assert "run: cap=8; cap=9\n" in str(grail.study(play, WALK, vary={"cap": [0, 8, 9]}, runs=3))
+    assert "same results" not in str(grail.study(play, WALK, vary={"cap": [0, 8]}, runs=3))
+
+
+@pytest.mark.parametrize(("runs", "lines"), [(10, 2), (71, 1), (72, 0)])
+def test_the_legend_explains_only_the_question_marks_that_the_table_has(runs, lines):
+    assert (
+        sum("?" in line for line in grail.study(fall, WALK, runs=runs)._title().split("\n"))
+        == lines
+    )
+
+
 @pytest.mark.parametrize(
     ("function", "options"),
     [
@@ -294,6 +325,7 @@ def test_a_setting_is_named_by_its_value_or_by_enough_of_a_dict():
         (fall, {"vary": {"limit": []}}),
         (fall, {"vary": {"limit": 1}}),
         (fall, {"vary": {"limit": range(2_000)}}),
+        (fall, {"vary": {"limit": itertools.count()}}),
         (fall, {"runs": 1}),
         (fall, {"sim": "start"}),
         ({"crash": True}, {}),

@@ -10,6 +10,7 @@ from grail.errors import InvalidInput
 from grail.market.venue import Venue
 from grail.simulation.apps import Running, SimulatedApp
 from grail.simulation.network import Simulation
+from grail.studies.originals import read_progress
 from grail.user_input.callbacks import check_accepts_arguments
 from grail.user_input.short_repr import format_input
 
@@ -20,12 +21,6 @@ HINT = (
     "write def on_step(sim, app, price), and take wallets and other apps from that simulation: "
     'sim.wallet("alice"), sim.app("ORACLE")'
 )
-
-
-def read_progress(simulations: Sequence[Running]) -> list[tuple[int, ...]]:
-    """Return numbers that each transaction, block and price of these simulations changes."""
-    worlds = [simulation.world for simulation in simulations]
-    return [(world.count, world.height, *map(len, world.prices.values())) for world in worlds]
 
 
 def guard_hook(on_step: OnStep, originals: Sequence[Running]) -> OnStep:
