@@ -9,6 +9,8 @@ from grail.market.simulated import SimulatedListing
 from grail.market.trade_book import ExecutedSwap
 from grail.market.valuation import UNKNOWN_UNITS, PairUnits, add_units
 from grail.simulation.engine.plans import Plan
+from grail.simulation.engine.rows import ACTION, FIRST_FIELD
+from grail.simulation.engine.world import AppState
 
 NO_FEE_WARNING = (
     "states no fee, so its fees are unknown. "
@@ -21,13 +23,9 @@ def read_pair_flows(call: Plan, tokens: tuple[int, int]) -> tuple[int, int]:
     return call.gets[call.tokens.index(tokens[0])], call.gets[call.tokens.index(tokens[1])]
 
 
-def read_swap(
-    listing: SimulatedListing, call: Plan, tokens: tuple[int, int], miners_fee: int
-) -> ExecutedSwap | None:
-    """Return the swap that a call is about to make, or None if it is another kind of call.
-
-    `tokens` has the priced token and the quote token.
-    """
+def read_swap(listing: SimulatedListing, call: Plan, miners_fee: int) -> ExecutedSwap | None:
+    """Return the swap that a call is about to make, or None if it is another kind of call."""
+    tokens = listing.pair
     gets = read_pair_flows(call, tokens)
     for _, token, units in call.list_payments() if max(gets) <= 0 else ():
         if token in tokens and not gets[tokens.index(token)]:  # the output goes to another owner
@@ -54,9 +52,30 @@ def _may_be_swap(listing: SimulatedListing, call: Plan) -> bool:
 
 def is_liquidity_call(call: Plan) -> bool:
     """Whether a call's action is one of its app's `LiquidityActions`."""
-    if (declared := find_declared_liquidity(call.state.app.latest_class)) is None:
+    return _is_liquidity_action(call.state, call.name)
+
+
+def _is_liquidity_action(state: AppState, action: str) -> bool:
+    if (declared := find_declared_liquidity(state.app.latest_class)) is None:
         return False
-    return call.name in (declared.add, declared.increase, declared.remove, declared.collect)
+    return action in (declared.add, declared.increase, declared.remove, declared.collect)
+
+
+def has_swap_since(listing: SimulatedListing, call_count: int) -> bool:
+    """Whether an exchange's log has a swap after so many calls."""
+    state = listing.venue.state
+    sale_actions = {sale.method.name for sale in listing.venue.sales}
+    gets_column = FIRST_FIELD + len(state.pool.fields) + len(state.tokens)
+
+    for index in range(call_count, state.actions):
+        row = state.log[index]
+        if row[ACTION] in sale_actions:
+            return True
+        shares = row[gets_column]
+        base, quote = (row[gets_column + state.tokens.index(token)] for token in listing.pair)
+        if base * quote < 0 and not (shares or _is_liquidity_action(state, row[ACTION])):
+            return True
+    return False
 
 
 def _compute_fee(listing: SimulatedListing, gets: tuple[int, int]) -> PairUnits:

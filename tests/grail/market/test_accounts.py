@@ -296,9 +296,11 @@ def test_a_keeper_liquidates_at_the_lagging_price_and_sells_on_the_pool(lag):
 def test_the_agents_never_mint_a_token_that_an_app_backs():
     crash = Crash([95, 100, 100])
     supply = crash.coin.state.shares
+    crash.town.alice.transfer(crash.coin, 1, "market-arbitrageur")
     market = crash.market.run(1)
     assert not market.trades
     assert "market-arbitrageur" in market.exchanges["Pair"]["note"]
+    assert "market-arbitrageur" in str(market.wallets)
     crash.town.alice.transfer(crash.coin, "100_000 DAI", "market-arbitrageur")
     market.run()
     assert crash.pool.price_of("zkBTC") == pytest.approx(100_000, rel=0.004)
@@ -308,8 +310,53 @@ def test_the_agents_never_mint_a_token_that_an_app_backs():
 
 def test_the_results_say_that_the_traders_lack_a_token_that_an_app_backs():
     crash = Crash([95, 95])
-    market = grail.Market(crash.pool, [95, 95], traders=grail.Traders(per_step=9)).run()
-    assert "market-traders" in market.exchanges["Pair"]["note"]
+    market = grail.Market(crash.pool, [95, 95], traders=grail.Traders(per_step=9))
+    for wallet in "market-traders", "market-arbitrageur":
+        crash.town.alice.transfer(crash.coin, 1, wallet)
+    assert "market-traders" in market.run().exchanges["Pair"]["note"]
+
+
+@pytest.mark.parametrize(
+    ("prices", "traders", "wallet"),
+    [
+        ([95, 100, 100], None, "market-arbitrageur"),
+        ([95, 95, 95], grail.Traders(per_step=9, tolerance=0), "market-traders"),
+        ([95, 96, 96], "recorded", "market-traders"),
+    ],
+)
+def test_an_agent_that_never_had_an_apps_token_stops_the_run(prices, traders, wallet):
+    crash = Crash([95, 95])
+    market = grail.Market(crash.pool, prices, traders=traders)
+    with pytest.raises(InsufficientFunds) as error:
+        market.run()
+    assert error.value.token == "DAI"
+    assert wallet in error.value.hint
+
+    crash.town.alice.transfer("DAI", "100_000 DAI", wallet)
+    market.run()
+    assert crash.pool.price_of("zkBTC") == pytest.approx(1_000 * prices[-1], rel=0.004)
+
+
+def test_an_arbitrageur_needs_no_token_for_a_trade_that_would_not_pay_the_miners():
+    crash = Crash([95, 95.5], fee_rate=100)
+    assert not crash.market.run().trades
+
+
+def test_a_swap_between_a_markets_creation_and_its_first_run_is_rejected():
+    town = Town()
+    pool = town.deploy_v2()
+    market = grail.Market(pool, [1, 1, 1], traders=None)
+    town.lp.add_liquidity(pool, "1 BTC")
+    town.lp.remove_liquidity(pool, "max")
+    before_swap = town.sim.snapshot()
+    town.lp.swap(pool, town.usd, "15 USD")
+    with pytest.raises(InvalidInput, match="Pair"):
+        market.run()
+
+    town.sim.revert(before_swap)
+    market.run(1)
+    town.lp.swap(pool, town.usd, "15 USD")  # between two runs, it is neither gain nor loss
+    assert market.run().wallets["lp"]["result"] == pytest.approx(0, abs=1e-6)
 
 
 @pytest.mark.parametrize("mover", [None, "oracle", "on_step"])
