@@ -142,7 +142,10 @@ def test_a_pegged_price_is_rejected_but_no_walk_and_no_constant():
     [
         ({"ETH": [1, 2], "WBTC": np.ones(2)}, True),
         ({"ETH": "eth.csv", "WBTC": "btc.json"}, True),
-        ({"TIME": grail.random_walk(2)}, True),
+        ({"ETH": grail.random_walk(2)}, True),
+        ({"TIME": grail.random_walk(2), "ETH": grail.random_walk(2)}, True),
+        ({"price": grail.random_walk(2)}, False),
+        ({"time": [1, 2, 3], "price": grail.random_walk(2)}, False),
         ({"time": [1, 2], "eth": [3, 4]}, False),
         ({"open": [1, 2], "close": [3, 4]}, False),
         ({"prices": [[1, 2], [2, 3]], "market_caps": [[1, 2], [2, 3]]}, False),
