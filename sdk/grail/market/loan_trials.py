@@ -61,7 +61,7 @@ class LoanTrials:
         action, given, named = unpack_call(self._wallet, call, (), {})
         return action.parameters.read(self._world, given, named)
 
-    def _read_shared(self, call: SimulatedCall, loan: Any) -> Sequence[Any]:
+    def _read_shared(self, call: SimulatedCall, loan: CoinView) -> Sequence[Any]:
         action = call.action
         parameters = self._get_parameters(action)
         values = dict(zip(parameters, call.given, strict=False), **call.named)
@@ -69,15 +69,16 @@ class LoanTrials:
             return self._read_afresh(call)
 
         # `key` identifies what stays the same, and `changes` has the other arguments by position.
-        key: list[Hashable] = [action.deployed.key, action.name]
+        handle: Any = loan.handle
+        key: list[Any] = [action.deployed.key, action.name]
         changes = dict[int, Any]()
         for name, value in values.items():
             if name not in parameters:
                 return self._read_afresh(call)
             index, integers = parameters[name]
             if value is loan:
-                changes[index] = Coins([loan.handle], are_escrows=False, is_one=True)
-                key.append((name, loan.handle.kind))
+                changes[index] = Coins([handle], are_escrows=False, is_one=True)
+                key.append((name, handle.kind))
             elif type(value) is int and value in integers:
                 changes[index] = value - integers.start  # as it is stored
                 key.append(name)
