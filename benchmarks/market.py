@@ -9,6 +9,8 @@ rounds. The parts are:
 - month: a market on Uniswap v2, v3 and the built-in pool, and on two other sets of exchanges; with
   the runs of app code for each trade, and whether the earlier release makes the same trades.
 - oracle: a market with only an oracle, beside a plain loop that does the same.
+- liquidator: a crash over 200 loans with a cheap test of each loan's fields, beside trials of all
+  loans. Both must make the same liquidations.
 - workers: the wall time of `grail.study` on two workers and on one. It needs two idle cores.
 - compare: `grail.compare` on each kind of pool, with the largest change of a final figure.
 - recorded: a recorded swap on v3, beside one of demeter's minute bars.
@@ -37,6 +39,7 @@ from functools import partial
 from typing import Any
 
 MONTH, DAY_OF_MINUTES, ROUNDS = 4_320, 1_440, 3
+LOANS, CRASH_STEPS = 200, 24
 SATS, DOLLARS, PRICE = 10 * 10**8, 950_000 * 10**6, 95_000
 
 COMPARED = ("v3", "v2", "Pool", "StableSwap", "v3 with 30 ranges", "weighted", "RangePool")
@@ -181,6 +184,28 @@ def run_study(runs: int, workers: int) -> dict[str, float]:
     return {"seconds": time.perf_counter() - began}
 
 
+def run_liquidator(steps: int, has_filter: bool) -> dict[str, Any]:
+    """Time a market whose liquidator tries each loan, or only those near their limit."""
+    import lenders
+
+    import grail
+
+    sim = lenders.start_lender(lenders.Lender, LOANS)
+    app = sim.app("LEND")
+    prices = [math.exp(-0.008 * step) for step in range(steps + 1)]
+    market = grail.Market(
+        sim.app("V2"), prices, traders=None, oracle=sim.wallet("olga"), fee_rate=0
+    )
+
+    def liquidate_if_near_limit(loan: Any) -> Any:
+        is_near = loan.units / 1e6 > 0.8 * market.prices["ETH"]  # each loan holds 1 ETH
+        return app.liquidate(loan) if is_near else None
+
+    market.add_liquidator(app, liquidate_if_near_limit if has_filter else app.liquidate)
+    seconds, _ = time_call(partial(market.run, progress=False))
+    return {"seconds": seconds, "liquidations": market.liquidations}
+
+
 def run_growth(steps: int) -> dict[str, float]:
     """Time a market of the two cheap pools, and measure the memory that another one keeps."""
     import grail
@@ -260,6 +285,7 @@ def run_demeter(steps: int) -> dict[str, float]:
 SIDES: dict[str, Callable[..., dict[str, Any]]] = {
     "month": run_month,
     "oracle": run_oracle,
+    "liquidator": run_liquidator,
     "study": run_study,
     "growth": run_growth,
     "compare": run_compare,
@@ -292,6 +318,9 @@ def print_ratio(
         if "trades" in own:
             line += f"; {own['runs']:.1f} and {theirs['runs']:.1f} runs for each trade"
             line += "; equal trades" if own["trades"] == theirs["trades"] else "; OTHER TRADES"
+        if "liquidations" in own:
+            is_equal = own["liquidations"] == theirs["liquidations"]
+            line += f"; {len(own['liquidations'])} {'equal' if is_equal else 'OTHER'} liquidations"
         if changes:
             name = max(changes, key=changes.__getitem__)
             line += f"; {name} differs by {changes[name]:.2%}"
@@ -304,7 +333,8 @@ def main() -> None:
     for name in ("--earlier", "--demeter", "--side"):
         parser.add_argument(name)
     parser.add_argument(
-        "--only", choices=["month", "oracle", "workers", "compare", "recorded", "growth"]
+        "--only",
+        choices=["month", "oracle", "liquidator", "workers", "compare", "recorded", "growth"],
     )
     parser.add_argument("--steps", type=int, default=MONTH // 10, help="of a comparison")
     parser.add_argument("--runs", type=int, default=200, help="of the study")
@@ -324,6 +354,9 @@ def main() -> None:
     if options.only in (None, "oracle"):
         market, loop = (partial(now, "oracle", MONTH, is_loop) for is_loop in (False, True))
         print_ratio("an oracle, beside a loop", options.rounds, MONTH, market, loop)
+    if options.only in (None, "liquidator"):
+        filtered, plain = (partial(now, "liquidator", CRASH_STEPS, flag) for flag in (True, False))
+        print_ratio("a liquidator with a filter", options.rounds, CRASH_STEPS, filtered, plain)
     if options.only in (None, "workers"):
         one, two = (now("study", options.runs, workers)["seconds"] for workers in (1, 2))
         print(f"a study takes {one:.1f} s on one worker, and {two / one:.2f} of that on two")
