@@ -231,6 +231,62 @@ def test_a_sale_makes_the_next_loan_of_an_app_that_reads_the_pool_unsafe_in_the_
     assert [trade.role for trade in market.trades] == ["arbitrage", "liquidation", "liquidation"]
 
 
+class SellingLender(grail.PooledApp):
+    """Sells a loan's collateral itself, and pays its liquidator nothing."""
+
+    usd: Token
+    eth: Token
+    exchange: grail.Exchange
+
+    class Loan(grail.Guarded):
+        debt: U64
+
+    @action
+    def borrow(self, tx: Call, collateral: U64):
+        tx.open(self.Loan(debt=0), {self.eth: collateral})
+
+    @action
+    def liquidate(self, tx: Call, loan: Loan):
+        collateral = loan.holds(self.eth)
+        tx.pay_out(self.eth, collateral, out_of=loan)
+        tx.pay_in(self.eth, collateral)
+        tx.swap(self.exchange, self.eth, collateral, get=self.usd, min_out=1)
+        tx.close(loan)
+
+
+def open_selling_loan(town, pool):
+    app = town.alice.deploy(SellingLender(usd="USD", eth="ETH", exchange=pool))
+    town.alice.use(app.borrow(10**9))
+    return app
+
+
+def test_an_apps_own_sale_moves_later_prices_and_needs_a_negative_min_profit():
+    town = LendingTown()
+    app = open_selling_loan(town, town.pools[0])
+    prices = {"ETH": [1] * 4, "GOLD": [1] * 4}
+    market = town.make_market(prices, fee_rate=2, btc_price=90_000)
+
+    market.add_liquidator(app, app.liquidate).run(1)
+    assert market.liquidations.missed == {"unprofitable": 1}
+
+    market.add_liquidator(app, app.liquidate, min_profit=-50, depth=2_000).run()
+    assert list_loans(market) == [(2, 1)]
+    assert market.prices == pytest.approx({"ETH": 1_960, "GOLD": 50, "USD": 1}, rel=1e-4)
+    assert "depend on" not in str(market.exchanges)
+
+
+@pytest.mark.parametrize("is_read", [False, True])
+def test_the_results_name_an_exchange_outside_the_market_that_liquidations_use(is_read):
+    town = LendingTown()
+    pool = town.deploy_pool("FORGOTTEN", "ETH", "USD", 1_000_000)
+    if is_read:
+        app = town.alice.deploy(SpotLender(usd="USD", eth="ETH", pool=pool))
+    else:
+        app = open_selling_loan(town, pool)
+    market = town.make_market(ETH_FALLS).add_liquidator(app, app.liquidate).run()
+    assert "FORGOTTEN" in str(market.exchanges)
+
+
 class Capped(Pair):
     trades = grail.Trades("token0", "token1", "sell", fee=0.003)
 

@@ -189,3 +189,23 @@ def test_invalid_paths_are_rejected(unchanged_town, prices, pool_count, options,
     with pytest.raises(InvalidInput) as error:
         unchanged_town.make_market(prices, unchanged_town.pools[:pool_count], **options)
     assert fact in f"{error.value} {error.value.hint}"
+
+
+def test_an_exchange_of_three_tokens_takes_only_one_path():
+    class Basket(grail.PooledApp):
+        tokens: list[grail.Token] = [...] * 3
+        trades = grail.Trades("tokens", "exchange")
+
+        def start(self, tx):
+            for token in self.tokens:
+                tx.pay_in(token, 10**12)
+
+        @grail.action
+        def exchange(self, tx, give: grail.Token, get: grail.Token, amount: grail.U64):
+            tx.pay_out(get, self.holds(get) * amount // (self.holds(give) + amount))
+            tx.pay_in(give, amount)
+
+    basket = LendingTown().alice.deploy(Basket(tokens=["ETH", "USD", "GOLD"]))
+    with pytest.raises(InvalidInput, match="two tokens"):
+        grail.Market(basket, BOTH, fee_rate=0)
+    assert grail.Market(basket, [1, 1.1], traders=None, fee_rate=0).run().trades
