@@ -11,6 +11,7 @@ import grail
 from grail import U64, action
 from grail.bitcoin.tx import Tx, TxIn
 from grail.client.chain.together.steps import plan_funded_transaction
+from grail.client.together.step_order import NO_ORDER_HINT
 from grail.errors import InsufficientFunds, InvalidInput, Refused
 from grail.payments.checks import operators_rules
 from grail.payments.pending_calls import list_pending_calls
@@ -228,7 +229,7 @@ def test_the_wallet_funds_the_largest_debt_of_sats_and_not_only_their_sum(net, a
     assert len(coins) > 1
     with pytest.raises(InsufficientFunds) as caught:
         send(net, carol, jar.give(sats + 1, 1), jar.take(sats + 1))
-    assert "later step" in caught.value.hint
+    assert caught.value.hint == NO_ORDER_HINT  # Carol has no shares to take first
     assert len(send(net, carol, jar.give(sats - 5_000, 1), jar.take(sats - 5_000))) == 2
 
 
