@@ -33,7 +33,7 @@ VARIABLES = {
     "tx": "Call Transaction",
     "step": "Step MarketStep",
     "receipt": "AppReceipt SwapReceipt TogetherReceipt SimulatedReceipt",
-    "preview": "Preview SimulatedPreview",
+    "preview": "Preview SimulatedPreview TogetherPreview",
     "pool": "PoolView Pool DeployedApp",
     "quote": "Quote",
     "route": "Route",
