@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import islice, product
 from typing import Any
 
-from grail.comparison.market import ResampledWalk, ResampledWalks
+from grail.comparison.market import TokenWalk, is_resampled
 from grail.errors import InvalidInput
 from grail.simulation.apps import SimulatedApp
 from grail.simulation.wallet import SimulatedWallet
@@ -111,13 +111,14 @@ def _map_items(convert: Callable[[Any], Any], value: Any) -> Any:
 
 def _format_walk(walk: Any) -> str:
     """Return a call such as `random_walk(steps=24, volatility=0.02)`."""
-    name = "resample" if isinstance(walk, ResampledWalk | ResampledWalks) else "random_walk"
+    name = "resample" if is_resampled(walk) else "random_walk"
     arguments = (
         f"{key}={format_input(value, 40) if key == 'prices' else _simplify(value)}"
         for key, value in walk.given.items()
         if key not in {"drift", "seed"} or value != 0
     )
-    return f"{name}({', '.join(arguments)})"
+    index = f"[{walk.token!r}]" if isinstance(walk, TokenWalk) else ""
+    return f"{name}({', '.join(arguments)}){index}"
 
 
 def _simplify(value: Any) -> Any:

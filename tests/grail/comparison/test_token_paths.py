@@ -11,6 +11,7 @@ import grail
 from grail.comparison.noise import factorize
 from grail.comparison.token_prices import is_by_token, read_token_prices
 from grail.errors import InvalidInput
+from grail.studies.paths import PricePaths
 
 THREE = dict.fromkeys("ABC", 0.01)
 
@@ -162,3 +163,50 @@ def test_paths_that_cannot_be_aligned_are_rejected():
         read_token_prices({"A": [1, 2], "B": [1, 2, 3]})
     with pytest.raises(InvalidInput, match="0 times"):
         read_token_prices({"A": a[:9], "B": b[9:]})
+
+
+def test_separate_walks_with_one_seed_are_rejected_since_they_would_move_together():
+    a, b = make_hours()
+    walk = grail.random_walk(9)
+    walks = grail.random_walk(9, volatility=THREE, correlation=0)
+    resampled = grail.resample(a, 9)
+    for first, second in [
+        (walk, grail.random_walk(9)),
+        (walk, grail.random_walk(9, volatility=0.03)),
+        (walks["A"], walk),
+        (resampled, grail.resample(b, 9)),
+    ]:
+        with pytest.raises(InvalidInput, match="ETH and WBTC"):
+            read_token_prices({"ETH": first, "WBTC": second})
+
+    for first, second in [
+        (walk, walk),
+        (walk, grail.random_walk(9, seed=1)),
+        (walk, grail.random_walk(9, volatility=0, shocks={2: -0.1})),
+        (walk, resampled),
+        (walks["A"], pickle.loads(pickle.dumps(walks["B"]))),
+    ]:
+        assert [*read_token_prices({"ETH": first, "WBTC": second})["WBTC"]] == second
+
+
+@pytest.mark.parametrize("is_resampled", [False, True])
+def test_walks_beside_another_path_are_still_drawn_together_for_each_run(is_resampled):
+    walks = grail.random_walk(9, volatility={"A": 0.01, "B": 0.02}, correlation=0.9)
+    if is_resampled:
+        walks = grail.resample(dict(zip("AB", make_hours(), strict=True)), 9)
+    depeg = grail.random_walk(9, volatility=0, shocks={2: -0.1})
+
+    alone = PricePaths(walks, seed=0)
+    for other in depeg, [1] * 10:
+        merged = PricePaths(walks | {"DAI": other}, seed=0)
+        assert merged.describe_fixed() == []
+        assert merged.generate(0)["A"] != merged.generate(1)["A"]
+        for token in "AB":
+            assert [*merged.generate(1)[token]] == [*alone.generate(1)[token]]
+
+
+def test_a_path_that_stays_while_others_are_drawn_is_named():
+    walks = grail.random_walk(9, volatility=THREE, correlation=0.5)
+    walks["B"][3] /= 2
+    [note] = PricePaths(walks, seed=0).describe_fixed()
+    assert "of B" in note
