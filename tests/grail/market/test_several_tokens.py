@@ -209,3 +209,14 @@ def test_an_exchange_of_three_tokens_takes_only_one_path():
     with pytest.raises(InvalidInput, match="two tokens"):
         grail.Market(basket, BOTH, fee_rate=0)
     assert grail.Market(basket, [1, 1.1], traders=None, fee_rate=0).run().trades
+
+
+def test_a_table_says_which_token_each_source_of_prices_is_for(tmp_path):
+    files = {"ETH": tmp_path / "a.csv", "GOLD": tmp_path / "b.csv"}
+    for path, column in zip(files.values(), ("Close", "Price"), strict=True):
+        path.write_text(f"Date,{column}\n2025-03-01,100\n2025-03-02,101\n")
+
+    table = str(LendingTown().make_market(files).run().wallets)
+
+    assert "ETH: Close" in table
+    assert "GOLD: Price" in table
