@@ -487,8 +487,10 @@ def _suggest_removing_defaults(description: Description, fields: Sequence[str]) 
     main_utxo = description.main_utxo
     hint = ""
     for name in fields:
-        if name in shapes:
-            advice = f"give it the default {'Set' if shapes[name].is_set else 'Map'}(...) in"
+        if name in shapes and shapes[name].is_set:
+            advice = "give it the default Set(...) in"
+        elif name in shapes:
+            advice = "give it the default Map(...) in"
         elif name in main_utxo.lists:
             advice = f"give it the default [...] * {main_utxo.lists.count(name)} in"
         else:
