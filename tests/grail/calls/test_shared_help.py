@@ -118,6 +118,7 @@ BEFORE = {
     **dict.fromkeys(["check", "replay"], "sim = grail.simulate(); sim.wallet('a').issue(5)"),
     **dict.fromkeys(["collect_fees", "liquidity_chart"], "v3 = open_range_with_fees(net, alice)"),
     "raise_fee": "receipt = alice.pay(5_000, bob)",
+    "acknowledge": "txid = alice.pay(5_000, bob)",  # a simulated receipt has no txid
     "recover": "net.travel(300)",
     "place": ORDERS,
     "set_price": 'olga = bob; alice.issue(10**9, "USD"); alice.issue(10**9, "GOLD"); '

@@ -480,7 +480,8 @@ def test_a_call_that_was_cut_short_is_finished_and_says_what_it_cost(
         hint = str(refusal.value.hint)
         assert "finish it by wallet.retry()" in hint, "no block frees his coin"
         assert "cancel it by wallet.give_up()" in hint, "he may have stopped it by Ctrl-C"
-        assert re.match(r"[\d,]+ sats are reserved .*: .* save, which pays 1,000 USD\.", hint)
+        assert re.match(r"[\d,]+ sats are reserved .*: .* save, which pays 1,000 USD ", hint)
+        assert str(next(iter(w.net.session.outbox.pending))) in hint
     for name in down:
         operators.restart(name)
     assert w.bob.use(jars.save, 1_000).gets == {"USD": -1_000}, "the first call, finished"
