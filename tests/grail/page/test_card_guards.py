@@ -307,7 +307,7 @@ NOT_GUARDS_OF_FORMS = {
         "deadline_passed key_reused deposit_shrunk unfinished_peg_out no_zkbtc not_relayed "
         "too_large_for_psbt hosts_silent conflict signature_needed too_many_tokens coins_in_use "
         "not_on_this_network quorum_not_reached superseded reorganized chain_full unavailable "
-        "vault_short"
+        "vault_short interrupted_call"
     ),
     "no form makes this call": (
         "call_inside_block mostly_locked ambiguous_amount ambiguous_column missing_arguments"

@@ -159,6 +159,8 @@ ALLOWED = {
     "client/guards/stale_reads.py": "finds the names of values in the claims of 0.5.0",
     "zk/location.py": "removes the place that it has added, for display",
     "calls/open_payments.py": "does not add a sentence to a hint twice",
+    "client/guards/build_guards.py": "exchanges one constant hint for another, and decides nothing",
+    "simulation/calls/together.py": "does not name an earlier payment twice",
     "web/api.py": "does not add a sentence to a hint twice",
     "calls/missing_arguments.py": "does not add a sentence to a hint twice",
     "contract/execution/debug/printed_errors.py": "does not add a sentence to a hint twice",
